@@ -62,3 +62,15 @@ def test_a_gap_report_covers_an_event_at_the_time_to_which_it_has_moved():
 
 def test_events_that_only_an_agent_outside_the_cluster_holds_are_not_owed():
     assert_passes("only-a-newcomer-runs", 98203586)
+
+
+def test_an_event_looks_younger_by_the_delay_of_its_stream():
+    assert_passes("delayed-first-state", 98301288)
+
+
+def test_a_failure_at_a_previous_address_is_no_verdict_on_the_new_instance():
+    assert_passes("crash-after-move", 98302104)
+
+
+def test_a_leave_without_an_intent_cannot_override_a_join_that_its_witness_missed():
+    assert_passes("undated-leave", 98301934)

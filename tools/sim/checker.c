@@ -304,10 +304,9 @@ void checker_contact_lost(struct checker *checker)
     checker->in_contact_since = UINT64_MAX;
 }
 
-void checker_isolated_verdict(struct checker *checker, uint32_t member)
+void checker_provisional_verdict(struct checker *checker, uint32_t member)
 {
-    if (member < checker->member_count)
-        checker->instances[member].stays_failed = false;
+    checker->instances[member].stays_failed = false;
 }
 
 void checker_catches_up(struct checker *checker, uint64_t now, uint32_t member)

@@ -12,11 +12,12 @@
  *                    start. A new instance can inherit a suspicion, and times it from the start.
  *   leave known      Agreement requires that no member lists one that has left as failed, if any
  *                    running member lists it as left, or was running during a leave that began in
- *                    agreement and met no fault.
+ *                    agreement and met no fault. The first is not enough if a member has missed both
+ *                    the leave's intent and the join before it.
  *   resurrection     A dead member that is listed as left is never declared alive. Neither is one
- *                    that is listed as failed, unless it was listed so before it died or by an
- *                    isolated member, or a fault of the links or a clock, or a long pause, may have
- *                    left some member with an outdated list.
+ *                    that is listed as failed, unless it was listed so before it died, at a
+ *                    previous address or by an isolated member, or a fault of the links or a clock,
+ *                    or a long pause, may have left some member with an outdated list.
  *   going back       The incarnation and Lamport clocks of an instance never decrease.
  *   delivered twice  No event or query reaches an instance twice.
  *   queue limit      Every queue and table of an instance stays within its limit.
@@ -105,6 +106,7 @@ struct view_subject { /* all views of one member */
     uint32_t views[8];  /* number of views by status, except STATUS_NONE */
     uint32_t witnesses; /* running members that must have received its leave */
     uint32_t current;   /* alive views that have the current tags */
+    bool leave_is_undated;
 };
 
 struct view_row {    /* one member's views of all members */
@@ -133,6 +135,8 @@ void view_table_fini(struct view_table *table);
 void view_table_set_truth(struct view_table *table, uint32_t member, enum truth truth);
 void view_table_set_tags(struct view_table *table, uint32_t member, uint32_t tag_version);
 void view_table_set_witnesses(struct view_table *table, uint32_t member, uint32_t witnesses);
+/* Notes that a viewer cannot tell whether the member's leave came after its latest join. */
+void view_table_note_undated_leave(struct view_table *table, uint32_t member);
 
 /* Gives a new instance of the member an empty list. Call it before setting the member's truth. */
 void view_table_begin_row(struct view_table *table, uint32_t member);
@@ -191,7 +195,7 @@ struct checker_instance { /* a member's current or most recent instance */
     uint64_t caught_up;   /* when it last read input that had waited for it */
     uint64_t agreed_at;   /* the first agreement since its start and the last fault, or 0 */
     uint64_t leave_began; /* if all views agreed then, on a healthy network; otherwise 0 */
-    bool stays_failed;    /* No member listed it as gone before it ended, or while isolated. */
+    bool stays_failed;    /* No member listed it as gone before it ended, or provisionally. */
     bool detected;        /* No member has listed it as alive since its crash. */
     uint64_t clocks[4];   /* last seen incarnation and three Lamport clocks */
 };
@@ -273,8 +277,9 @@ void checker_faults_ended(struct checker *checker, uint64_t now);
 /* Records a fault that can leave a member with an outdated list that it takes for current: one of
  * the links, or a jump of a clock. A process that has been paused knows that it was. */
 void checker_contact_lost(struct checker *checker);
-/* Records that an isolated member has declared `member` failed. Any peer may overrule that. */
-void checker_isolated_verdict(struct checker *checker, uint32_t member);
+/* Records a failure of `member` that any peer may overrule: one that an isolated member has
+ * declared, or one at a previous address. */
+void checker_provisional_verdict(struct checker *checker, uint32_t member);
 /* Records that a member that was paused, stalled or slow is reading the input that has waited. */
 void checker_catches_up(struct checker *checker, uint64_t now, uint32_t member);
 /* Records a force-leave of `member`. If all have detected its crash, all must now list it as

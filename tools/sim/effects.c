@@ -3,6 +3,7 @@
 #include "simulation_internal.h"
 
 #include "past.h"
+#include "serf_internal.h"
 #include "serf_message.h"
 #include "swim.h"
 
@@ -102,6 +103,43 @@ static uint32_t tag_version_of(struct span meta)
     return version;
 }
 
+const struct member_record *simulation_find_record(const struct simulation *simulation,
+                                                   uint32_t viewer, uint32_t subject)
+{
+    const struct member_table *table = &simulation->machines[viewer].serf->core.table;
+    char name[MEMBER_NAME_SIZE];
+    machine_name(subject, name);
+    uint32_t member = member_table_find(table, span_text(name));
+    return member == MEMBER_NONE ? NULL : member_at(table, member);
+}
+
+/* Returns whether the viewer has missed both a leave's intent and a join that a peer knows of. */
+static bool is_undated_leave(const struct simulation *simulation, uint32_t viewer, uint32_t subject)
+{
+    const struct member_record *own = simulation_find_record(simulation, viewer, subject);
+    for (uint32_t i = 0; own && own->no_intent && i < simulation->up_count; i++) {
+        const struct member_record *other =
+            simulation_find_record(simulation, simulation->up[i], subject);
+        if (other && other->status_ltime > own->status_ltime &&
+            (other->status == STATUS_ALIVE || other->status == STATUS_FAILED))
+            return true;
+    }
+    return false;
+}
+
+/* Tells the checker about a departure for which the manual promises less. */
+static void note_weak_evidence(struct simulation *simulation, const struct machine *machine,
+                               enum member_event_type type, const struct member_view *member)
+{
+    uint32_t subject = machine_number(member->name);
+    if (type == MEMBER_EVENT_FAILED &&
+        (serf_member_list_state(machine->serf) == MEMBER_LIST_ISOLATED ||
+         address_number(&member->endpoint) != simulation->machines[subject].address))
+        checker_provisional_verdict(simulation->checker, subject);
+    if (type == MEMBER_EVENT_LEAVE && is_undated_leave(simulation, machine->number, subject))
+        view_table_note_undated_leave(&simulation->checker->views, subject);
+}
+
 static void note_members(struct simulation *simulation, struct machine *machine,
                          const struct effect *effect)
 {
@@ -112,9 +150,8 @@ static void note_members(struct simulation *simulation, struct machine *machine,
                       effect->members.type);
         sim_trace_line(simulation, machine->number, "%s %.*s",
                        member_event_name(effect->members.type), SPAN_PRINT(member->name));
-        if (effect->members.type == MEMBER_EVENT_FAILED &&
-            serf_member_list_state(machine->serf) == MEMBER_LIST_ISOLATED)
-            checker_isolated_verdict(simulation->checker, subject);
+        if (subject < simulation->member_count)
+            note_weak_evidence(simulation, machine, effect->members.type, member);
         checker_member_event(simulation->checker, simulation->now, machine->number,
                              effect->members.type, subject, tag_version_of(member->meta));
         resets_member_event(simulation, machine->number, effect->members.type, subject);

@@ -37,6 +37,7 @@ struct history {
     uint32_t deploy_number;         /* of that one */
     uint64_t clock_cluster;         /* its cluster id, once it has peers and its clock has moved */
     bool restarted;                 /* since it ran */
+    uint64_t longest_transit;       /* of the stream data that it has read */
     uint64_t missed;                /* as reported by the core */
     uint8_t ran[USER_EVENTS_MAX];   /* a bit for each handler */
     bool reported[USER_EVENTS_MAX]; /* a report of missed events has covered its Lamport time */
@@ -142,6 +143,12 @@ void guarantee_paused(struct guarantee *guarantee, uint64_t duration)
 void guarantee_jumped(struct guarantee *guarantee, uint64_t by)
 {
     guarantee->jumps += by;
+}
+
+void guarantee_transit(struct guarantee *guarantee, uint32_t member, uint64_t duration)
+{
+    if (duration > guarantee->histories[member].longest_transit)
+        guarantee->histories[member].longest_transit = duration;
 }
 
 static bool is_deploy(uint32_t event)
@@ -382,10 +389,12 @@ static void run_handler(struct simulation *simulation, uint32_t member,
 {
     struct history *history = &simulation->guarantee->histories[member];
     uint64_t sent = simulation->checker->deliveries.event_times[event->number];
+    uint64_t transit =
+        history->longest_transit > transit_time ? history->longest_transit : transit_time;
     const char *fault = NULL;
     if (history->ran[event->number] >> handler & 1)
         fault = "for the second time";
-    else if (sent + transit_time + simulation->guarantee->pauses + simulation->guarantee->jumps <
+    else if (sent + transit + simulation->guarantee->pauses + simulation->guarantee->jumps <
              history->began)
         fault = "although it is older than the member";
     else if (is_deploy(event->number) && is_stale(simulation, history, event))

@@ -53,6 +53,10 @@ void guarantee_restore(struct simulation *simulation, uint32_t member);
 void guarantee_paused(struct guarantee *guarantee, uint64_t duration);
 void guarantee_jumped(struct guarantee *guarantee, uint64_t by);
 
+/* Notes how long the stream data that a member is about to read has been on its way. The events in
+ * it look that much younger. */
+void guarantee_transit(struct guarantee *guarantee, uint32_t member, uint64_t duration);
+
 /* Sends the user event with this number (struct deliveries) from a machine. */
 void guarantee_send(struct simulation *simulation, struct machine *machine, uint32_t event);
 

@@ -81,6 +81,9 @@ void sim_trace_line(const struct simulation *simulation, uint32_t member, const 
 
 /* Performs the core's effects, checks its invariants, and schedules its next wake-up. */
 void machine_drain(struct simulation *simulation, struct machine *machine);
+/* Returns a running member's record of another, or NULL. */
+const struct member_record *simulation_find_record(const struct simulation *simulation,
+                                                   uint32_t viewer, uint32_t subject);
 void machine_set_wake(struct simulation *simulation, struct machine *machine);
 void machine_send(struct simulation *simulation, const struct machine *machine, uint32_t address,
                   struct span bytes);

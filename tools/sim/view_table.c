@@ -32,7 +32,8 @@ void view_table_fini(struct view_table *table)
 /* If no running member has received a member's leave, all list it as failed, and agree. */
 static bool leave_is_known(const struct view_subject *subject)
 {
-    return subject->witnesses > 0 || subject->views[STATUS_LEFT] > 0;
+    return subject->witnesses > 0 ||
+           (subject->views[STATUS_LEFT] > 0 && !subject->leave_is_undated);
 }
 
 /* Returns the number of wrong views of a member that is not running. */
@@ -108,6 +109,7 @@ void view_table_set_truth(struct view_table *table, uint32_t member, enum truth 
     table->dead += (uint32_t)(truth == TRUTH_CRASHED) - (uint32_t)(subject->truth == TRUTH_CRASHED);
     subject->truth = truth;
     subject->witnesses = 0;
+    subject->leave_is_undated &= truth != TRUTH_RUNNING;
     put_back(table, subject);
 }
 
@@ -130,6 +132,14 @@ void view_table_set_witnesses(struct view_table *table, uint32_t member, uint32_
     struct view_subject *subject = &table->subjects[member];
     take_out(table, subject);
     subject->witnesses = witnesses;
+    put_back(table, subject);
+}
+
+void view_table_note_undated_leave(struct view_table *table, uint32_t member)
+{
+    struct view_subject *subject = &table->subjects[member];
+    take_out(table, subject);
+    subject->leave_is_undated = true;
     put_back(table, subject);
 }
 

@@ -301,19 +301,19 @@ TEST_F(revival_of_a_crashed_member_is_caught_if_no_list_can_be_outdated, begin, 
     assert_violated(INVARIANT_RESURRECTION, 1, 4);
 }
 
-TEST_F(an_isolated_verdict_allows_the_revival_of_no_other_member, begin, end)
+TEST_F(a_provisional_verdict_allows_the_revival_of_no_other_member, begin, end)
 {
     crash_detected_by_all();
-    checker_isolated_verdict(checker, 3);
+    checker_provisional_verdict(checker, 3);
     advance(SECONDS(2));
     event(1, MEMBER_EVENT_JOIN, 4);
     assert_violated(INVARIANT_RESURRECTION, 1, 4);
 }
 
-TEST_F(an_isolated_verdict_does_not_allow_the_revival_of_a_member_listed_as_left, begin, end)
+TEST_F(a_provisional_verdict_does_not_allow_the_revival_of_a_member_listed_as_left, begin, end)
 {
     leave_heard_by(4);
-    checker_isolated_verdict(checker, 4);
+    checker_provisional_verdict(checker, 4);
     advance(SECONDS(2));
     event(1, MEMBER_EVENT_JOIN, 4);
     assert_violated(INVARIANT_RESURRECTION, 1, 4);
