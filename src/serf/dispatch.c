@@ -258,6 +258,7 @@ void dispatch_reports(struct serf *serf)
         outbox_resolve(&outbox->queued, &effect);
         handle_report(serf, &effect);
     }
+    queues_drop_events_if_alone(serf);
     record_clock_soon(serf);
 }
 

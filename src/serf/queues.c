@@ -155,6 +155,12 @@ void queue_withdraw(struct broadcast_queue *queue, const struct atom *message)
         }
 }
 
+void queues_drop_events_if_alone(struct serf *serf)
+{
+    if (serf->queues.events.count > 0 && core_other_live_count(&serf->core) == 0)
+        broadcast_queue_prune(&serf->queues.events, 0);
+}
+
 static void check_queue(struct serf *serf, struct broadcast_queue *queue)
 {
     const char *name = queue_name(serf, queue);

@@ -48,6 +48,10 @@ uint32_t queues_query_depth(const struct serf *serf);
  * SWIM layer, like GetBroadcasts in memberlist. */
 void queues_get_broadcasts(void *context, size_t limit, struct compound *compound);
 
+/* Empties the queue of user events if there is no live peer. A queued copy does not age, so it would
+ * look new to the next peer, however late that one comes. Push/pull has the true ages. */
+void queues_drop_events_if_alone(struct serf *serf);
+
 /* Samples the depths for the metrics, warns about long queues and prunes them to the limit. */
 void queues_check(struct serf *serf);
 

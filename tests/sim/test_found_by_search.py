@@ -74,3 +74,7 @@ def test_a_failure_at_a_previous_address_is_no_verdict_on_the_new_instance():
 
 def test_a_leave_without_an_intent_cannot_override_a_join_that_its_witness_missed():
     assert_passes("undated-leave", 98301934)
+
+
+def test_a_member_that_was_alone_gossips_no_expired_event():
+    assert_passes("queued-while-alone", 98401678)

@@ -6,11 +6,14 @@
 
 #include <stdio.h>
 
-/* Returns a node without peers, with `count` messages stuck in each queue. */
+/* Returns a node that has one peer but does not gossip, with `count` messages stuck in each queue. */
 static struct serf_node *with_messages(const struct serf_config *config, uint32_t count)
 {
     static const uint8_t address[4] = {10, 0, 0, 9};
-    struct serf_node *node = serf_node_new(config);
+    struct serf_config silent = config ? *config : serf_node_config();
+    silent.swim.gossip_interval = 0;
+    struct serf_node *node = serf_node_new(&silent);
+    serf_node_receive_alive(node, 2, 1);
     for (uint32_t i = 1; i <= count; i++) {
         char name[16];
         snprintf(name, sizeof name, "s%u", i);
@@ -68,7 +71,7 @@ TEST(gossip_accepts_messages_of_up_to_1366_bytes)
 {
     static const uint8_t text[1400];
     for (size_t size = 1366; size <= 1367; size++) {
-        struct serf_node *node = serf_node_new(NULL);
+        struct serf_node *node = with_messages(NULL, 0);
         struct user_event_message event = {.ltime = 1, .name = span_text("deploy")};
         struct buffer bytes;
         buffer_init(&bytes, 2000);
@@ -96,6 +99,30 @@ TEST(queue_depths_are_sampled_every_30_seconds)
         assert_int_equal(queues[i]->count, 2);
         assert_int_equal(queues[i]->sum, 8);
     }
+    serf_node_free(node);
+}
+
+TEST(events_stay_queued_until_the_last_peer_is_gone)
+{
+    struct serf_node *node = with_messages(NULL, 4);
+    serf_node_receive_alive(node, 3, 1);
+    serf_node_receive_dead(node, 2, 1, 2);
+    assert_queued(node, 4);
+    serf_node_receive_dead(node, 3, 1, 3);
+    assert_int_equal(node->serf->queues.events.count, 0);
+    serf_node_free(node);
+}
+
+TEST(an_event_that_reached_a_lone_member_is_not_gossiped_to_its_next_peer)
+{
+    struct serf_node *node = serf_node_new(NULL);
+    serf_node_receive_event(node, "old", "", 1);
+    serf_node_run(node, SECONDS(10));
+    serf_node_receive_alive(node, 2, 1);
+    serf_node_receive_event(node, "new", "", 2);
+    serf_node_run(node, SECONDS(2));
+    assert_int_equal(serf_node_count_sent(node, SERF_USER_EVENT, "old"), 0);
+    assert_true(serf_node_count_sent(node, SERF_USER_EVENT, "new") > 0);
     serf_node_free(node);
 }
 
