@@ -78,3 +78,7 @@ def test_a_leave_without_an_intent_cannot_override_a_join_that_its_witness_misse
 
 def test_a_member_that_was_alone_gossips_no_expired_event():
     assert_passes("queued-while-alone", 98401678)
+
+
+def test_a_sender_reports_its_own_interrupted_event_if_that_has_moved():
+    assert_passes("moved-and-interrupted", 98501786)

@@ -42,6 +42,7 @@ struct history {
     uint8_t ran[USER_EVENTS_MAX];   /* a bit for each handler */
     bool reported[USER_EVENTS_MAX]; /* a report of missed events has covered its Lamport time */
     struct event_id first_twins[USER_EVENTS_MAX];
+    uint64_t early_ltimes[USER_EVENTS_MAX]; /* of those that it sent before its first push/pull */
 
     /* The handler queue of the current instance, which receives each event at most once. */
     struct waiting_event queue[USER_EVENTS_MAX];
@@ -203,6 +204,8 @@ static bool send_number(struct simulation *simulation, struct machine *machine, 
     const struct guarantee *guarantee = simulation->guarantee;
     BUFFER(payload, NUMBER_SIZE);
     buffer_append_u32(&payload, event);
+    if (!machine->serf->exchange.has_met)
+        guarantee->histories[machine->number].early_ltimes[event] = machine->serf->clocks.event;
     serf_user_event(machine->serf, machine_now(simulation, machine),
                     span_text(is_deploy(event) ? "deploy" : "job"), buffer_span(&payload),
                     is_deploy(event), IGNORED_ERROR);
@@ -313,18 +316,19 @@ static void find_held(const struct guarantee *guarantee, const struct serf *serf
 }
 
 /* A report accounts only for the events that were sent before it, within its range of times. An
- * event from before its sender's join may have moved to a later time since it was last delivered. */
+ * event from before its sender's join may have had two times. */
 static void mark_reported(struct simulation *simulation, uint32_t member, uint64_t first_ltime,
                           uint64_t last_ltime)
 {
     const struct guarantee *guarantee = simulation->guarantee;
+    struct history *history = &guarantee->histories[member];
     uint64_t held[USER_EVENTS_MAX] = {0};
     find_held(guarantee, simulation->machines[member].serf, held);
     for (uint32_t event = 0; event < simulation->checker->deliveries.event_count; event++) {
-        uint64_t delivered = guarantee->ltimes[event];
-        guarantee->histories[member].reported[event] |=
-            (delivered >= first_ltime && delivered <= last_ltime) ||
-            (held[event] >= first_ltime && held[event] <= last_ltime);
+        const uint64_t ltimes[] = {guarantee->ltimes[event], held[event],
+                                   history->early_ltimes[event]};
+        for (size_t i = 0; i < sizeof ltimes / sizeof *ltimes; i++)
+            history->reported[event] |= ltimes[i] >= first_ltime && ltimes[i] <= last_ltime;
     }
 }
 
@@ -491,6 +495,15 @@ static bool may_have_expired(const struct simulation *simulation, const struct h
            within_reach + catch_up_time + guarantee->jumps;
 }
 
+/* Returns whether the member may report an event as missed although a peer holds it at `ltime`. */
+static bool may_be_missed(const struct simulation *simulation, const struct history *history,
+                          uint32_t event, uint64_t ltime)
+{
+    bool has_moved = history->early_ltimes[event] > 0 && history->early_ltimes[event] < ltime;
+    bool has_restarted = history->started > simulation->checker->deliveries.event_times[event];
+    return (has_moved && has_restarted) || may_have_expired(simulation, history, event);
+}
+
 static bool is_owed(const struct simulation *simulation, const struct history *history,
                     uint32_t event)
 {
@@ -539,7 +552,7 @@ static void check_loss(struct simulation *simulation, uint32_t member, uint32_t 
     if (held[event] > 0 ? is_superseded(simulation, held, event)
                         : !received[event] || is_deploy(event))
         return;
-    if (held[event] > 0 && !may_have_expired(simulation, history, event)) {
+    if (held[event] > 0 && !may_be_missed(simulation, history, event, held[event])) {
         checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,
                         CHECKER_NO_MEMBER, "it never ran user event %" PRIu32 ", sent at %.1f s",
                         event, sent);
@@ -575,7 +588,7 @@ static void check_history(struct simulation *simulation, uint32_t member, const 
             checker_note_active(simulation->checker, INVARIANT_GUARANTEE);
         if (has_finished(simulation->guarantee, history, event))
             continue;
-        left_out += held[event] == 0 || may_have_expired(simulation, history, event);
+        left_out += held[event] == 0 || may_be_missed(simulation, history, event, held[event]);
         if (owed)
             check_loss(simulation, member, event, held, received);
     }

@@ -18,6 +18,7 @@
  *   silent       An event that a member never ran may have expired before the member could get it,
  *                or have left the window of a running member that received it. The member must then
  *                have reported a gap after the event was sent, with the event's time in its range.
+ *                So must a sender that has restarted after its event moved to a later time.
  *                Outside the window, twins with the same time have one id, and count as one event.
  *   false alarm  No member reports more missed events than it has left out. */
 #ifndef SIM_GUARANTEE_H
