@@ -82,3 +82,7 @@ def test_a_member_that_was_alone_gossips_no_expired_event():
 
 def test_a_sender_reports_its_own_interrupted_event_if_that_has_moved():
     assert_passes("moved-and-interrupted", 98501786)
+
+
+def test_an_event_that_a_partition_cuts_off_in_flight_may_expire():
+    assert_passes("event-cut-off", 98603430)

@@ -188,12 +188,15 @@ static void note_formation(struct simulation *simulation)
         guarantee_formed(simulation);
 }
 
+/* A partition can still cut off an event that is on its way. */
 static void note_unity(struct simulation *simulation)
 {
     struct guarantee *guarantee = simulation->guarantee;
     const struct checker *checker = simulation->checker;
     while (checker->healthy && checker->agrees &&
-           guarantee->united_count < checker->deliveries.event_count)
+           guarantee->united_count < checker->deliveries.event_count &&
+           checker->deliveries.event_times[guarantee->united_count] + transit_time <=
+               simulation->now)
         guarantee->united_at[guarantee->united_count++] = simulation->now;
 }
 
