@@ -1,6 +1,7 @@
 model_sources = files(
   'finding_kinds.c',
   'job_tags.c',
+  'release_version.c',
   'rendezvous.c',
   'service_tags.c',
 )

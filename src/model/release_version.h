@@ -1,0 +1,19 @@
+/* The version that `serf deploy` sends to the instances of a service.
+ *
+ * It comes from any member, and becomes the argument of a script that runs as root. Its form
+ * therefore rules out an option, a path and shell syntax, even if the script does not quote it. */
+#ifndef MODEL_RELEASE_VERSION_H
+#define MODEL_RELEASE_VERSION_H
+
+#include "span.h"
+
+#define DEPLOY_QUERY_PREFIX "deploy-" /* followed by the service's name */
+
+enum { RELEASE_VERSION_SIZE_MAX = 64 }; /* a SHA-256 commit hash */
+
+bool release_version_is_valid(struct span version);
+#define RELEASE_VERSION_RULE                                                                       \
+    "use up to 64 letters, digits and the characters . _ + -, starting with a letter or digit, "   \
+    "and without two dots in a row"
+
+#endif
