@@ -174,8 +174,7 @@ def test_the_help_of_every_command_begins_with_its_usage(hashicorp_serf):
             continue
         ours, ref = (run(program, command, "-h") for program in BOTH)
         assert ours.stderr.splitlines()[0] == ref.stderr.splitlines()[0]
-    # The commands that only cserf has.
-    own = re.compile(r"(?m)^    (health|history|maint|render|rotate-key|run|services|status|wait|watch) +\S.*\n")
-    assert own.findall(listed) == ["health", "history", "maint", "render", "rotate-key", "run", "services", "status",
-                                   "wait", "watch"]
-    assert run(SERF, "help").stderr == own.sub("", listed)
+    # The commands that only cserf has. A later release may add to them.
+    for command in ("health", "history", "maint", "render", "rotate-key", "run", "services", "status", "wait", "watch"):
+        assert re.search(rf"(?m)^    {command} +\S", listed), command
+    assert run(SERF, "help").stderr == re.sub(rf"(?m)^    (?!({'|'.join(commands)}) )\S+ +\S.*\n", "", listed)
