@@ -224,6 +224,25 @@ def test_maintenance_takes_effect_even_if_it_cannot_be_saved(cluster, tmp_path):
     assert agent.info()["tags"] == {"serf:maint": "on"}
 
 
+@pytest.mark.parametrize("state_file, scope", [("-tags-file", []), ("-snapshot", ["-service=web"])])
+def test_a_temporary_drain_needs_no_disk(cluster, tmp_path, state_file, scope):
+    (tmp_path / "disk").mkdir()
+    agent = cluster.agent(OURS, "a", f"{state_file}={tmp_path}/disk/state", config={"services": {"web": 80}})
+    (tmp_path / "disk").rename(tmp_path / "gone")
+    drained_run = ["maint", *scope, "-delay=0s", "-run=echo has run"]
+    assert "has run" in agent.cli(*drained_run)
+    agent.cli("maint", *scope, "-enable", "-reason=terminating")
+    assert agent.info()["tags"] != {"svc:web": "80:passing"}
+    agent.cli("maint", *scope, "-disable")
+    assert agent.info()["tags"] == {"svc:web": "80:passing"}
+
+    # An operator's maintenance still has to be saved, but a drain on top of it does not.
+    agent.cli("maint", *scope, "-enable", "-reason=terminating")
+    assert "a restart may undo it" in agent.run("maint", *scope, "-enable").stdout
+    assert "has run" in agent.cli(*drained_run)
+    assert "a restart may undo it" in agent.run("maint", *scope, "-disable").stdout
+
+
 def test_a_damaged_maintenance_file_is_an_error(cluster, tmp_path):
     (tmp_path / "state.maint").write_text('{"web": true}')
     agent = cluster.prepare(OURS, "a", f"-snapshot={tmp_path}/state").spawn()

@@ -135,11 +135,12 @@ void maintenance_set(struct maintenance *maintenance, struct span service, bool 
         return;
     }
     const struct maintenance_entry *entry = maintenance_find(maintenance, service);
+    bool is_lasting = !is_temporary(entry && !enable ? span_text(entry->reason) : reason);
     if (entry)
         log_entry(maintenance, entry, enable ? "in" : "no longer in", enable ? entry->reason : "");
     if (entry && !enable)
         remove_entry(maintenance, index_of(maintenance, service));
-    if (maintenance->file)
+    if (maintenance->file && is_lasting)
         state_file_change(maintenance->file,
                           &(struct state_change){.deadline = loop_now() + SAVE_TIMEOUT_NS,
                                                  .done = done,
