@@ -156,6 +156,7 @@ static void write_check(const struct check_status *check, struct json_writer *js
     json_field_text(json, "name", check->name);
     json_field_text(json, "state",
                     health_state_name(check->passing ? HEALTH_PASSING : HEALTH_FAILING));
+    json_field_bool(json, "pending", !check->has_result);
     json_field_bool(json, "discovery_only", check->discovery_only);
     json_field_text(json, "reason", check->passing ? "" : check->reason);
     json_field_text(json, "output", check->passing ? "" : check->output);

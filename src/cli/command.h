@@ -39,6 +39,7 @@ extern const struct command command_rotate_key;
 extern const struct command command_rtt;
 extern const struct command command_run;
 extern const struct command command_services;
+extern const struct command command_setup;
 extern const struct command command_status;
 extern const struct command command_tags;
 extern const struct command command_version;

@@ -52,7 +52,10 @@ static const char help[] =
     "                            reload. If it fails, it is retried within a minute.\n"
     "  -service=NAME             Select only members on which this service is\n"
     "                            healthy, in blocks that do not name a "
-    "service.\n" CLIENT_OPTIONS_HELP;
+    "service.\n"
+    "  -status-file=FILE         Rewrite this file after each update, at least once a\n"
+    "                            minute. It is empty unless the update "
+    "failed.\n" CLIENT_OPTIONS_HELP;
 
 #define RESYNC_INTERVAL_NS NANOSECONDS_PER_MINUTE
 /* No event says that a list has become usable, so an unusable one is checked this often. */
@@ -67,7 +70,7 @@ enum { RECONNECT_INTERVAL_MS = 1000 };
 struct render_options {
     struct client_options client;
     struct rendered_file file;
-    const char *template_path, *service;
+    const char *template_path, *service, *status_path;
     enum template_escape escape;
     bool escape_given;
     int64_t agent_timeout, alive, interval;
@@ -235,7 +238,14 @@ static bool render(struct rendering *rendering, struct buffer *error, bool *lost
     if (rendering->kept_for == MEMBER_LIST_USABLE)
         rendering->view.stale = true;
     *lost = !agent_view_refresh(&rendering->view, rendering->client, RPC_ANSWER_TIMEOUT_NS, error);
-    return !*lost && update_file(rendering, error);
+    const char *status_path = rendering->options->status_path;
+    bool updated = !*lost && update_file(rendering, error);
+    BUFFER(problem, CLI_ERROR_SIZE_MAX);
+    /* Without the agent, or with the same reason as before, the status file only grows older. */
+    if (status_path && !*lost && (updated || error->size > 0) &&
+        !file_write(status_path, buffer_span(error), 0644, &problem))
+        advise("cannot write the -status-file: %s", buffer_text(&problem));
+    return updated;
 }
 
 static void disconnect(struct rendering *rendering)
@@ -398,6 +408,7 @@ static int run(int argc, char **argv)
         {"once", FLAG_BOOL, &options.once, NULL},
         {"run", FLAG_STRING, &options.file.run, NULL},
         {"service", FLAG_STRING, &options.service, NULL},
+        {"status-file", FLAG_STRING, &options.status_path, NULL},
     };
     int first = client_options_parse(&options.client, &command_render, flags,
                                      sizeof flags / sizeof flags[0], argc, argv);

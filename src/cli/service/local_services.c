@@ -66,9 +66,18 @@ bool local_services_is_standby(const json_t *report, const char *service)
     return false;
 }
 
-/* Returns false if `service` is out of rotation, with the reason in `error`. */
-static bool is_healthy(const json_t *report, const char *service, bool accept_standby,
-                       struct buffer *error)
+bool local_services_is_pending(const json_t *report, const char *service)
+{
+    const json_t *check;
+    size_t i;
+    json_array_foreach (json_object_get(report, "checks"), i, check)
+        if (belongs_to(check, service) && json_is_true(json_object_get(check, "pending")))
+            return true;
+    return false;
+}
+
+bool local_services_is_healthy(const json_t *report, const char *service, bool accept_standby,
+                               struct buffer *error)
 {
     const json_t *check;
     size_t i;
@@ -101,10 +110,12 @@ bool local_services_wait(struct rpc_client *client, const char *service, bool ac
         SCOPED(json_decrefp) json_t *report = local_services_fetch(client, error);
         if (!report)
             return false;
-        if (is_healthy(report, service, accept_standby, error))
+        if (local_services_is_healthy(report, service, accept_standby, error))
             return true;
         if (loop_now() >= deadline) {
-            buffer_append_text(error, "; if it needs longer to start, raise -wait of serf maint");
+            buffer_append_text(
+                error,
+                "; if it needs longer to start, raise -wait of serf maint or serf setup service");
             return buffer_introduce(error, 0, "not healthy after %s: ", DURATION_TEXT(timeout));
         }
         buffer_reset(error);

@@ -19,6 +19,14 @@ const json_t *local_services_maintenance(const json_t *report, const char *servi
 /* Returns true if a `discovery_only` check of `service` fails, as it does on a replica. */
 bool local_services_is_standby(const json_t *report, const char *service);
 
+/* Returns true if a check of `service` has not run since it was added or changed. Until then, the
+ * service keeps its earlier state. */
+bool local_services_is_pending(const json_t *report, const char *service);
+
+/* Returns false if `service` is out of rotation, with the reason in `error`. */
+bool local_services_is_healthy(const json_t *report, const char *service, bool accept_standby,
+                               struct buffer *error);
+
 /* Waits up to `timeout` nanoseconds until `service` is healthy. With NULL, waits for every service
  * that is not in a maintenance of its own. Returns false with the reason in `error`, which must be
  * empty. */

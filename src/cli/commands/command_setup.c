@@ -1,0 +1,209 @@
+/* `serf setup`: parses and validates the arguments of its subcommands, which are in setup/. */
+#include "address_text.h"
+#include "client_options.h"
+#include "join_token.h"
+#include "service_tags.h"
+#include "setup_options.h"
+#include "words.h"
+
+#include <limits.h>
+#include <unistd.h>
+
+static const char help[] =
+    "Usage: serf setup cluster|join|token|service|proxy [options] [NAME] [CHECK]\n"
+    "\n"
+    "  Sets up a machine that runs systemd. It needs root, names each file that it\n"
+    "  writes, and undoes its changes if a step fails.\n"
+    "\n"
+    "  \"cluster\" starts an encrypted cluster and prints its token. \"join\" reads that\n"
+    "  token from standard input on another machine, and \"token\" prints it again.\n"
+    "\n"
+    "  \"service NAME CHECK\" declares a service, whose health check is a URL or a\n"
+    "  shell command. \"proxy NAME\" runs HAProxy in front of that service.\n"
+    "\n"
+    "Examples:\n"
+    "\n"
+    "  serf setup cluster\n"
+    "  serf setup join\n"
+    "  serf setup service -deploy=/srv/web/release web http://127.0.0.1:8000/\n"
+    "  serf setup proxy -cert=/etc/ssl/private/web.pem web\n"
+    "\n"
+    "Options:\n"
+    "\n"
+    "  -bind=ADDRESS             For cluster and join, the IP address or subnet on\n"
+    "                            which members reach this machine.\n"
+    "  -port=PORT                For service, the port to publish. Default: that of\n"
+    "                            the check's URL.\n"
+    "  -deploy=FILE              For service, the release script. serf deploy runs it\n"
+    "                            as root, with the version as its argument.\n"
+    "  -timeout=3m               With -deploy, the time limit of the script.\n"
+    "  -wait=1m                  With -deploy, how long the service may then take to\n"
+    "                            become healthy.\n"
+    "  -listen=[IP:]PORT         For proxy, where to listen. Default: port 80, or 443\n"
+    "                            with -cert.\n"
+    "  -cert=FILE                For proxy, serve HTTPS with this PEM certificate.\n"
+    "  -tcp                      For proxy, forward TCP instead of HTTP. It listens\n"
+    "                            on loopback unless -listen has an address.\n"
+    "  -print                    For proxy, only print the template for serf render.\n"
+    "                            This needs neither root nor systemd.\n"
+    "  -remove                   Drain and remove the service or the proxy.";
+
+enum { ARGUMENTS_MAX = 2 };
+
+static const struct subcommand {
+    const char *name, *flags, *usage;
+    int arguments;
+    setup_subcommand *run;
+} subcommands[] = {
+    {"cluster", "bind", "", 0, setup_cluster},
+    {"join", "bind", " <FILE_WITH_THE_TOKEN", 0, setup_join},
+    {"token", "", "", 0, setup_token},
+    {"service", "deploy port remove timeout wait", " NAME CHECK", 2, setup_service},
+    {"proxy", "cert listen print remove tcp", " NAME", 1, setup_proxy},
+    {"handle-deploy", "wait", " NAME", 1, deploy_handle},
+    {"request-deploy", "", " NAME VERSION", 2, deploy_request},
+    {"serve-deploy", "deploy timeout", " NAME", 1, deploy_serve},
+    {"check-proxy", "listen", " NAME", 1, proxy_check},
+};
+
+struct arguments {
+    struct setup_options options;
+    const char *listen;
+    bool has_port, has_limits;
+    char *words[ARGUMENTS_MAX];
+    int count;
+    char path[PATH_MAX]; /* of -deploy or -cert */
+};
+
+/* Options may come before, between and after the other arguments. */
+static bool parse(const struct subcommand *subcommand, int argc, char **argv,
+                  struct arguments *parsed, struct buffer *error)
+{
+    struct setup_options *options = &parsed->options;
+    struct flag flags[] = {
+        {"bind", FLAG_STRING, &options->bind, NULL},
+        {"cert", FLAG_STRING, &options->proxy.certificate, NULL},
+        {"deploy", FLAG_STRING, &options->script, NULL},
+        {"listen", FLAG_STRING, &parsed->listen, NULL},
+        {"port", FLAG_INTEGER, &options->port, &parsed->has_port},
+        {"print", FLAG_BOOL, &options->print, NULL},
+        {"remove", FLAG_BOOL, &options->remove, NULL},
+        {"tcp", FLAG_BOOL, &options->proxy.tcp, NULL},
+        {"timeout", FLAG_DURATION, &options->timeout, &parsed->has_limits},
+        {"wait", FLAG_DURATION, &options->wait, &parsed->has_limits},
+    };
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+        if (words_include(subcommand->flags, span_text(flags[i].name)))
+            flags[count++] = flags[i];
+    for (int next; (next = flags_parse(flags, count, argc, argv, error)) < argc; parsed->count++) {
+        if (next < 0)
+            return false;
+        argc -= next;
+        argv += next;
+        if (parsed->count < ARGUMENTS_MAX)
+            parsed->words[parsed->count] = argv[0];
+    }
+    return parsed->count == subcommand->arguments || (options->remove && parsed->count == 1) ||
+           buffer_refuse(error, "expected: serf setup %s [options]%s", subcommand->name,
+                         subcommand->usage);
+}
+
+/* The path ends up in the syntax of systemd, the shell and HAProxy, so it must need no quoting. Links
+ * stay unresolved, because tools such as certbot repoint them. */
+static bool make_absolute(const char **path, char absolute[PATH_MAX], struct buffer *error)
+{
+    char directory[PATH_MAX] = "";
+    if (!*path)
+        return true;
+    if (!**path || (**path != '/' && !getcwd(directory, sizeof directory)) ||
+        snprintf(absolute, PATH_MAX, "%s%s%s", directory, *directory ? "/" : "",
+                 *path + (strncmp(*path, "./", 2) == 0 ? 2 : 0)) >= PATH_MAX)
+        return buffer_refuse(error, "\"%s\" is not the path of a file", *path);
+    *path = absolute;
+    for (const char *c = absolute; *c; c++)
+        if (!ascii_is_alphanumeric((uint8_t)*c) && !strchr("/._+-@", *c))
+            return buffer_refuse(error,
+                                 "the path \"%s\" may contain only letters, digits and the "
+                                 "characters / . _ + - @",
+                                 absolute);
+    return true;
+}
+
+static bool read_listen(const char *text, struct proxy_spec *proxy, struct buffer *error)
+{
+    struct endpoint *listen = &proxy->listen;
+    uint16_t standard = listen->port = proxy->certificate ? 443 : 80;
+    if (text && ((port_from_number(span_text(text), &listen->port) != PORT_GOOD &&
+                  !address_numeric(span_text(text), standard, listen)) ||
+                 listen->port == 0))
+        return buffer_refuse(error,
+                             "invalid -listen \"%s\": expected a port, or an IP address and a "
+                             "port such as 10.0.0.1:8080",
+                             text);
+    if (proxy->tcp && listen->address_size == 0)
+        endpoint_from_text(listen, "127.0.0.1", listen->port);
+    return true;
+}
+
+static bool validate(const struct subcommand *subcommand, struct arguments *parsed,
+                     struct buffer *error)
+{
+    struct setup_options *options = &parsed->options;
+    char *name = parsed->words[0];
+    if (name && !service_name_is_valid(span_text(name)))
+        return buffer_refuse(error, "invalid service name \"%s\": " SERVICE_NAME_RULE, name);
+    for (char *c = name; c && *c; c++)
+        *c = (char)ascii_lower((uint8_t)*c);
+    options->name = options->proxy.service = name;
+    options->argument = parsed->words[1];
+    if (parsed->has_port && (options->port < 1 || options->port > UINT16_MAX))
+        return buffer_refuse(error, "-port must be from 1 to 65535");
+    if (options->timeout < (int64_t)NANOSECONDS_PER_S || options->wait < (int64_t)NANOSECONDS_PER_S)
+        return buffer_refuse(error, "-timeout and -wait must be at least 1s");
+    if (subcommand->run == setup_service && parsed->has_limits && !options->script)
+        return buffer_refuse(error, "-timeout and -wait require -deploy");
+    if (options->proxy.tcp && options->proxy.certificate)
+        return buffer_refuse(error, "-cert cannot be combined with -tcp, which passes TLS through");
+    if (options->print && options->remove)
+        return buffer_refuse(error, "-print cannot be combined with -remove");
+    return make_absolute(&options->script, parsed->path, error) &&
+           make_absolute(&options->proxy.certificate, parsed->path, error) &&
+           read_listen(parsed->listen, &options->proxy, error);
+}
+
+static bool run_subcommand(int argc, char **argv, struct buffer *error)
+{
+    struct arguments parsed = {
+        .options = {.timeout = 3 * NANOSECONDS_PER_MINUTE, .wait = NANOSECONDS_PER_MINUTE}};
+    for (int i = 0; i < argc; i++)
+        if (strstr(argv[i], JOIN_TOKEN_PREFIX))
+            return buffer_refuse(error,
+                                 "do not pass the token as an argument: run \"serf setup join\", "
+                                 "and paste it at the prompt. The cluster's key may now be in your "
+                                 "shell's history and in sudo's log, so consider rotating it");
+    for (size_t i = 0; i < sizeof subcommands / sizeof *subcommands; i++)
+        if (strcmp(argv[0], subcommands[i].name) == 0)
+            return parse(&subcommands[i], argc, argv, &parsed, error) &&
+                   validate(&subcommands[i], &parsed, error) &&
+                   subcommands[i].run(&parsed.options, error);
+    return buffer_refuse(error, "expected cluster, join, token, service or proxy, but got \"%s\"",
+                         argv[0]);
+}
+
+static int run(int argc, char **argv)
+{
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (argc < 2)
+        return client_usage_error(NULL, &command_setup, "A subcommand must be specified.");
+    if (run_subcommand(argc - 1, argv + 1, &error))
+        return 0;
+    fflush(stdout);
+    error.code = ERROR_UNSPECIFIED; /* the usual hints name options that setup does not have */
+    if (error.size > 0)
+        client_error(&(struct client_options){.errors_to_stderr = true}, "Error", &error);
+    return 1;
+}
+
+const struct command command_setup = {"setup", "Sets up a cluster, a service or a proxy", help, run,
+                                      ANY_ARGUMENTS};

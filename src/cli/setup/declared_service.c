@@ -1,0 +1,164 @@
+/* Declares and removes a service, and the drain at shutdown that goes with the first and last one. */
+#include "declared_service.h"
+
+#include "local_services.h"
+#include "loop.h"
+#include "release_version.h"
+#include "service_instance.h"
+#include "words.h"
+
+#include <glob.h>
+#include <unistd.h>
+
+#define RELOAD           "systemctl reload serf.service"
+#define DRAIN_UNIT       "serf-drain.service"
+#define DRAIN_ORDER_FILE "/etc/systemd/system/service.d/serf-drain.conf"
+/* This applies to every service of the machine, so it is not a link that a rollback would leave dangling. */
+#define DRAIN_ORDER                                                                                \
+    "# At shutdown, drain this machine before any service stops.\n[Unit]\nBefore=" DRAIN_UNIT "\n"
+
+#define FIRST_RESULT_NS (30 * NANOSECONDS_PER_S)
+#define DRAIN_NS        (5 * NANOSECONDS_PER_S)
+
+bool unit_options_plan(struct setup *setup, const char *path, const char *options)
+{
+    return change_plan(
+        &setup->change, path,
+        options ? FORMATTED("# See \"serf help setup\" for these options.\nOPTIONS=%s\n", options)
+                : NULL,
+        S_IFREG | 0600, 0);
+}
+
+/* A second declaration would replace one of the two, and a second handler would deploy twice. */
+static bool refuse_duplicates(struct setup *setup, const char *name, const char *query)
+{
+    struct span origin;
+    const char *key;
+    json_t *value;
+    size_t i;
+    SCOPED(json_decrefp) json_t *services = installed_agent_setting(setup, "services", &origin);
+    json_object_foreach (services, key, value)
+        if (service_name_equal(span_text(key), span_text(name)))
+            return buffer_refuse(setup->error,
+                                 "another file declares the service %s; remove it from there first "
+                                 "(services come from %.*s)",
+                                 name, SPAN_PRINT(origin));
+    SCOPED(json_decrefp)
+    json_t *handlers = installed_agent_setting(setup, "event_handlers", &origin);
+    json_array_foreach (handlers, i, value) {
+        struct span spec = span_text(json_string_value(value));
+        for (struct span events = take_field(&spec, "="); query && events.size > 0;)
+            if (span_equal_text(take_field(&events, ", "), query))
+                return buffer_refuse(setup->error,
+                                     "another file has a handler for %s; remove it from there "
+                                     "first (handlers come from %.*s)",
+                                     query, SPAN_PRINT(origin));
+    }
+    return true;
+}
+
+bool declared_service_plan(struct setup *setup, const char *path, const char *name,
+                           json_t *definition, const char *handler)
+{
+    const char *query = FORMATTED("query:" DEPLOY_QUERY_PREFIX "%s", name);
+    SCOPED(json_decrefp) json_t *settings = json_pack("{s:{s:o}}", "services", name, definition);
+    if (handler)
+        json_object_set_new(settings, "event_handlers", json_pack("[s++]", query, "=", handler));
+    return installed_agent_require(setup) && installed_agent_check(setup, path) &&
+           refuse_duplicates(setup, name, handler ? query : NULL) &&
+           installed_agent_plan(setup, path, settings) && installed_agent_check(setup, NULL) &&
+           change_plan(&setup->change, DRAIN_ORDER_FILE, DRAIN_ORDER, S_IFREG | 0644, 0);
+}
+
+static bool is_declared(const struct setup *setup, const char *name)
+{
+    return instance_find(setup->self, name, &(struct service){0});
+}
+
+/* systemctl returns once it has sent the signal, and the agent can still reject the reload. */
+static bool reload_until(struct setup *setup, const char *name, bool declared)
+{
+    if (!change_run(&setup->change, RELOAD, RELOAD))
+        return false;
+    for (uint64_t deadline = loop_now() + FIRST_RESULT_NS; change_pause(deadline);)
+        if (installed_agent_refresh(setup, IGNORED_ERROR) && is_declared(setup, name) == declared)
+            return true;
+    return buffer_refuse(
+        setup->error, "the agent has not applied the change; \"journalctl -u serf\" has its log");
+}
+
+bool declared_service_load(struct setup *setup, const char *path, const char *name,
+                           struct buffer *problem)
+{
+    bool changed = change_is_planned(&setup->change, path);
+    bool was_healthy = eligible_for_work(instance_fitness(setup->self, name));
+    if (!change_start_unit(&setup->change, DRAIN_UNIT, false) ||
+        ((changed || !is_declared(setup, name)) && !reload_until(setup, name, true)))
+        return false;
+    for (uint64_t deadline = loop_now() + FIRST_RESULT_NS; problem->size == 0;) {
+        SCOPED(json_decrefp) json_t *report = local_services_fetch(setup->client, setup->error);
+        if (!report)
+            return false;
+        if (!local_services_is_pending(report, name) &&
+            local_services_is_healthy(report, name, false, problem))
+            return true;
+        if (problem->size == 0 && !change_pause(deadline))
+            buffer_append_text(problem, "its check has not finished");
+    }
+    return !changed || !was_healthy ||
+           buffer_refuse(setup->error, "%s was healthy, but is not with the new settings: %s", name,
+                         buffer_text(problem));
+}
+
+static bool has_other_services(const char *path)
+{
+    glob_t files = {0};
+    glob(CONFIG_DIRECTORY "/service-*.json", 0, NULL, &files);
+    glob(CONFIG_DIRECTORY "/proxy-*.json", GLOB_APPEND, NULL, &files);
+    bool found = files.gl_pathc > (access(path, F_OK) == 0 ? 1u : 0u);
+    globfree(&files);
+    return found;
+}
+
+static bool remove_drained(struct setup *setup, const char *name)
+{
+    struct machine_change *change = &setup->change;
+    SCOPED(json_decrefp) json_t *report = local_services_fetch(setup->client, setup->error);
+    const json_t *entry = local_services_maintenance(report, name);
+    const char *maint =
+        FORMATTED("%s/bin/serf maint -rpc-addr=" AGENT_ADDRESS " -service=%s", setup->prefix, name);
+    /* An operator's maintenance stays, as it does when any other service is removed. */
+    bool is_operators =
+        entry && strcmp(local_services_text(entry, "reason"), RPC_MAINTENANCE_TERMINATING) != 0;
+    const char *end = is_operators ? NULL : FORMATTED("%s -disable", maint);
+    printf("Draining %s\n", name);
+    if (!report ||
+        !change_run(change, FORMATTED("%s -enable -reason=" RPC_MAINTENANCE_TERMINATING, maint),
+                    end))
+        return false;
+    for (uint64_t deadline = loop_now() + DRAIN_NS; change_pause(deadline);)
+        continue;
+    return change_apply(change) && reload_until(setup, name, false) &&
+           change_run(change, end, NULL);
+}
+
+bool declared_service_remove(struct setup *setup, const char *path, const char *name)
+{
+    struct machine_change *change = &setup->change;
+    bool is_last = !has_other_services(path);
+    if (!change_plan(change, path, NULL, 0, 0) || !installed_agent_check(setup, path) ||
+        !refuse_duplicates(setup, name, NULL))
+        return false;
+    if (change->file_count == 0)
+        return buffer_printf(&setup->report,
+                             "%s is not set up on this machine, so there is nothing to remove.\n",
+                             name);
+    bool is_running = system_succeeds("systemctl is-active serf.service");
+    if ((is_running && !installed_agent_require(setup)) ||
+        (is_last && !change_plan(change, DRAIN_ORDER_FILE, NULL, 0, 0)))
+        return false;
+    buffer_printf(&setup->report, "%s has been removed from this machine.\n", name);
+    return (is_running && is_declared(setup, name) ? remove_drained(setup, name)
+                                                   : change_apply(change)) &&
+           (!is_last || change_disable_unit(change, DRAIN_UNIT));
+}

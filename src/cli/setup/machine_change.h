@@ -1,0 +1,82 @@
+/* A change to a machine's files and units that happens completely or not at all.
+ *
+ * A subcommand first plans its files, which writes nothing, then applies them and starts its units.
+ * If it fails or is interrupted, the old files are put back and the units follow them.
+ *
+ * Once a change has succeeded, a copy of each file is kept under /var/lib/serf-setup. A file that differs
+ * from its copy is the user's, and is never replaced or removed. A file that lacks its copy counts as
+ * changed, so repeating a command that was killed finishes the job. Purging the package removes the
+ * files that have a copy.
+ *
+ * No function follows a symbolic link in the last component of a path, because the keyring is in a
+ * directory that the agent owns. Those that return false append the reason to change->error. */
+#ifndef CLI_MACHINE_CHANGE_H
+#define CLI_MACHINE_CHANGE_H
+
+#include "system_command.h"
+#include "text_map.h"
+
+#include <sys/stat.h>
+
+enum { CHANGE_FILES_MAX = 8, CHANGE_FILE_SIZE_MAX = 1024 * 1024 };
+
+struct file_state {
+    mode_t mode; /* with the file's type; 0 if there is no file */
+    uid_t owner;
+    gid_t group;
+    struct buffer contents; /* or the target of a symbolic link */
+};
+
+struct planned_file {
+    char *path; /* owned */
+    struct file_state before, after;
+    bool has_copy, is_applied;
+};
+
+/* Set `error` and zero the rest. */
+struct machine_change {
+    struct buffer *error;
+    struct planned_file files[CHANGE_FILES_MAX];
+    size_t file_count;
+    struct text_list undo_commands;
+};
+
+/* A missing file is no error. Call file_state_fini in either case. */
+bool file_state_read(const char *path, struct file_state *state, struct buffer *error);
+void file_state_fini(struct file_state *state);
+
+/* Requires root and systemd, takes the lock that keeps two changes apart until this process exits, and
+ * turns the stop signals into failures of the next step. */
+bool change_begin(struct machine_change *change);
+
+/* Plans a file of root's with this text, or its removal if `text` is NULL. `mode` includes S_IFREG or
+ * S_IFLNK. It fails if the file is the user's, unless setup would only repeat what it wrote before. */
+bool change_plan(struct machine_change *change, const char *path, const char *text, mode_t mode,
+                 gid_t group);
+
+/* Plans a file that gets no copy, without asking whose it is. */
+bool change_plan_unrecorded(struct machine_change *change, const char *path, const char *text,
+                            mode_t mode, uid_t owner, gid_t group);
+
+bool change_is_planned(const struct machine_change *change, const char *path);
+
+/* Writes and removes the planned files, and names each one. */
+bool change_apply(struct machine_change *change);
+
+/* Runs a command, unless it is NULL. If the change fails later, even in this command, `undo` runs after
+ * the old files are back. It may be NULL too. Such commands run in reverse order. */
+bool change_run(struct machine_change *change, const char *command, const char *undo);
+
+/* Enables and starts a unit, or with `restart` restarts it. What is already so is left alone. */
+bool change_start_unit(struct machine_change *change, const char *unit, bool restart);
+bool change_disable_unit(struct machine_change *change, const char *unit);
+
+/* Sleeps for a tenth of a second, between two looks at a condition. Returns false, without a message,
+ * once `deadline` has passed or a stop signal has arrived. */
+bool change_pause(uint64_t deadline);
+
+/* Keeps the change if `succeeded` and no stop signal has arrived, and otherwise undoes it. Frees it, and
+ * returns whether it was kept. */
+bool change_finish(struct machine_change *change, bool succeeded);
+
+#endif

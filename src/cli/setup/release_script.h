@@ -1,0 +1,12 @@
+/* Decides whether root may run a release script. */
+#ifndef CLI_RELEASE_SCRIPT_H
+#define CLI_RELEASE_SCRIPT_H
+
+#include "buffer.h"
+
+/* Returns whether the absolute `path` is an executable file that only root can change or replace. That
+ * must hold for every directory and symbolic link on the way to it, and for its interpreter, so the
+ * answer cannot change before the script runs. Returns false with the reason and the fix in `error`. */
+bool release_script_check(const char *path, struct buffer *error);
+
+#endif

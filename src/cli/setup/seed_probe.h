@@ -1,0 +1,18 @@
+/* Finds out whether a join would work, before the machine is changed and without joining.
+ *
+ * It sends a push/pull that lists no members, which any agent answers with its whole state, and then
+ * a ping. A real join would not do as a test: it starts a name conflict that the existing member can
+ * lose, and it succeeds even if UDP is blocked. */
+#ifndef CLI_SEED_PROBE_H
+#define CLI_SEED_PROBE_H
+
+#include "buffer.h"
+#include "endpoint.h"
+
+/* Returns whether `seed` answers over TCP and UDP with this key, or false with the reason in `error`.
+ * Sets `*holder` to the address of the live member called `name`, or zeroes it. It blocks for up to
+ * about ten seconds. */
+bool seed_probe(const struct endpoint *seed, struct span key, const char *name,
+                struct endpoint *holder, struct buffer *error);
+
+#endif
