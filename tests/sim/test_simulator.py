@@ -26,6 +26,16 @@ def test_every_built_in_scenario_has_a_description():
     assert not [line for line in lines if not re.fullmatch(r"[a-z-]+ +[A-Z].{18,158}\.", line)]
 
 
+@pytest.mark.parametrize("words", ["--list", "--help", "--show form", "--members 5 form", "--members 5 --trace - form",
+                                   "--members 5 --plot - form", "--starts 2 --members 3"])
+def test_it_exits_quietly_when_its_reader_has_gone(words):
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open(writer, "wb") as pipe:
+        done = subprocess.run([SIMULATOR, *words.split()], stdout=pipe, stderr=subprocess.PIPE, text=True, check=False)
+    assert (done.returncode, done.stderr) == (141, "")
+
+
 def test_a_violation_is_reported_with_the_command_that_repeats_it(tmp_path):
     scenario = tmp_path / "late.scenario"
     scenario.write_text("members 10\nsettle within 1ms\nat 0s start all over 1s\n", "utf-8")

@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -71,7 +72,9 @@ class Engine:
             if "progress" not in result:
                 return result | {"peak_bytes": self.peak_bytes()}
             progress(result["progress"])
-        raise Failure("the simulation process died")
+        if self.process.wait() == -signal.SIGPIPE:  # The reader of its trace has gone.
+            raise BrokenPipeError
+        raise Failure(f"the simulation process died in {request['scenario']['name']}, with seed {request['seed']}")
 
     def peak_bytes(self) -> int:
         """Returns the peak resident memory over all simulations so far."""
