@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from testrunner import cpus
+
 ROOT = Path(__file__).resolve().parents[2]
 PLACES = ("bench/**/*", "examples/**/*", "src/**/*", "tests/**/*", "tools/**/*")
 NOT_LINTED = {line for line in Path(__file__).with_name("not_linted.txt").read_text(encoding="utf-8").splitlines()
@@ -35,7 +37,7 @@ def clang_tidy_findings(directory, checks, part, parts):
     shutil.copy(ROOT / "build/compile_commands.json", directory)  # `make install` rewrites the original.
     files = linted(lambda path: path.endswith(".c") and not path.startswith("tests/fuzz/"))
     assert "src/base/address_text.c" in files
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with concurrent.futures.ThreadPoolExecutor(cpus.usable()) as pool:
         results = pool.map(lambda path: run("clang-tidy", f"--checks={checks}", "-p", directory, "--quiet", path),
                            files[part::parts])
         return "".join(result.stdout + result.stderr for result in results if result.returncode != 0)

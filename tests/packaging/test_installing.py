@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from namespace import NEEDS_ROOT, NOBODY, can_switch_user
+from testrunner import cpus
 
 ROOT = Path(__file__).resolve().parents[2]
 # The smallest project that the Makefile can build and install.
@@ -171,7 +172,7 @@ def test_the_program_compiles_with_musl(tmp_path):
         return subprocess.run(["musl-gcc", "-fsyntax-only", "-Werror=implicit-function-declaration", *words,
                                "-idirafter", tmp_path, command["file"]], cwd=command["directory"], capture_output=True,
                               text=True, check=False).stderr
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with concurrent.futures.ThreadPoolExecutor(cpus.usable()) as pool:
         assert not [errors for errors in pool.map(errors_of, commands.values()) if "error:" in errors]
 
 

@@ -40,7 +40,7 @@ def test_undefined_behavior_fails_the_run_and_its_input_is_saved(tmp_path):
     for name, text in PROJECT.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text, "utf-8")
-    (tmp_path / "tools").mkdir()
+    shutil.copytree(REPOSITORY / "tools/testrunner", tmp_path / "tools/testrunner")
     runner = shutil.copy(REPOSITORY / "tools/run-fuzzers", tmp_path / "tools")
     good, overflow = [subprocess.run([runner, "1"], capture_output=True, text=True, check=False,
                                      env={"PATH": os.environ["PATH"], "ADDEND": str(addend), "UBSAN_OPTIONS": "halt_on_error=0"})
@@ -48,3 +48,8 @@ def test_undefined_behavior_fails_the_run_and_its_input_is_saved(tmp_path):
     assert good.returncode == 0, good.stdout + good.stderr
     assert overflow.returncode == 1 and "signed integer overflow" in overflow.stdout
     assert list(tmp_path.glob("build-fuzz/findings/sum-*"))
+    name, reason, repeat = overflow.stderr.splitlines()
+    assert name == "failed: fuzz_sum" and "signed integer overflow" in reason
+    again = subprocess.run(repeat.partition("to repeat it: ")[2], shell=True, cwd=tmp_path, capture_output=True, text=True,
+                           check=False, env={"ADDEND": str(2**31 - 1)})
+    assert again.returncode == 1 and "signed integer overflow" in again.stderr

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from agents import wait_until
-from testrunner import reaper, schedule, suites, threads
+from agents import OURS, wait_until
+from testrunner import cpus, reaper, schedule, suites, threads
 from testrunner.artifacts import ARTIFACTS
 from testrunner.tally import Tally
 
@@ -27,7 +27,8 @@ def test_when_the_process_got_no_cpu():
     if not tried:
         tried.append(True)
         stalls._late.append((time.monotonic(), 1.0))
-        assert False
+        print("the log of", "an agent")
+        assert len(tried) == 2
 """
 
 
@@ -91,7 +92,8 @@ def test_a_failure_during_a_stall_is_retried(tree):
     done = run(tree, "suites")
     assert done.stdout.endswith("\n1 passed, 0 failed, 0 skipped\n"), done.stdout
     assert re.search(r"\nran again: tests/tools/test_late\.py: test_when_the_process_got_no_cpu failed while the machine "
-                     r"stalled for [1-9]\.\d s\n", done.stdout), done.stdout
+                     r"stalled for [1-9]\.\d s\n.*: assert len\(tried\) == 2\n +assert 1 == 2\n", done.stdout), done.stdout
+    assert "the log of an agent" in done.stdout.partition("===== ran again: ")[2]
 
 
 def test_every_artifact_has_tests_and_every_marker_names_one():
@@ -150,7 +152,7 @@ int main(void) { pthread_t t; pthread_create(&t, 0, add, 0); add(0); return pthr
     done = run(tree, "tsan")
     if skipped := re.search(r"skipped: (.*ThreadSanitizer.*)", done.stdout):
         pytest.skip(skipped[1])
-    assert "ThreadSanitizer: data race" in done.stdout
+    assert "ThreadSanitizer: data race" in last_screen(done)
     assert done.stdout.endswith(f"\n{len(threads.THREADED) - 1} passed, 1 failed, 0 skipped\n"), done.stdout
 
 
@@ -264,7 +266,7 @@ def test_the_quick_stage_has_the_tour_and_no_pytest_file(whole_tree):
         assert text in done.stdout
     (whole_tree / "tests/tour/tour.py").write_text("raise SystemExit('# slow wait: 9 of 10 s: luck\\nnot ok - a step')\n")
     done = run(whole_tree, "quick")
-    assert done.returncode == 1 and "\nslow wait: the tour: 9 of 10 s: luck\nfailed: the tour\n" in done.stdout
+    assert done.returncode == 1 and "\nslow wait: the tour: 9 of 10 s: luck\nfailed: the tour: a step\n" in done.stdout
 
 
 def test_the_other_stages_of_ci_run_the_remaining_files_and_real_agents_under_sanitizers(whole_tree):
@@ -370,3 +372,120 @@ def test_a():
 def test_a_job_that_hangs_is_killed_at_its_timeout():
     assert subprocess.run([*reaper.launcher(1), "sh", "-c", "sleep 600; :"], capture_output=True, timeout=75,
                           check=False).returncode == reaper.TIMED_OUT
+
+
+# --- The last screen of a failed run ---
+
+
+def last_screen(done):
+    """Returns the summary of the failures, as far as it is within the last 24 lines."""
+    assert done.returncode == 1, done.stdout + done.stderr
+    return "\n".join(done.stdout.splitlines()[-24:]).partition("\nfailed: ")[2]
+
+
+def repeat(tree, done):
+    """Runs the command that the summary gives. It must work on another machine, without the list of failures."""
+    (tree / "build/failed-tests").unlink()
+    return subprocess.run(re.search(r"to repeat it: (.*)", last_screen(done))[1], shell=True, cwd=tree, capture_output=True,
+                          text=True, check=False)
+
+
+def check_last_screen(tree, stage, *expected):
+    done = run(tree, stage)
+    for screen in (last_screen(done), last_screen(repeat(tree, done))):
+        assert [text for text in expected if text not in screen] == [], screen
+
+
+@pytest.mark.parametrize("stage, statement, expected", [
+    ("suites", "assert len(text) == 1", ["test_bad[a 'b']", "test_one.py:6: assert len(text) == 1", "assert 5 == 1"]),
+    ("suites", r"assert not text, 'a.c:%d: unused\n' % 7 * 99", ["test_bad", "a.c:7: unused"]),
+    ("suites", "os._exit(9)", ["exited with 9 during test_bad"]),
+    ("suites", "(", ["test_one.py", "SyntaxError"]),
+    ("suites-asan", "assert 'build-asan' not in os.environ['CSERF_BINARY']", ["test_bad", "'build-asan' not in"]),
+    ("suites-asan", "os.system('sleep 0.1; (echo SUMMARY: AddressSanitizer: overflow; seq 99) >${ASAN_OPTIONS##*=}.1')",
+     ["sanitizer report during test_bad", "AddressSanitizer: overflow"]),
+], ids=["assertion", "linter", "crash", "syntax", "sanitized", "report"])
+def test_the_last_screen_explains_a_failed_pytest_file(tree, stage, statement, expected):
+    write(tree, "test_one.py", f"""import os, pytest
+
+@pytest.mark.parametrize("text", ["a 'b'"])
+def test_bad(text):
+    os.system("seq 99")
+    {statement}
+
+def test_good():
+    pass
+""")
+    check_last_screen(tree, stage, *expected)
+
+
+@pytest.mark.parametrize("stage, statement, expected", [
+    ("unit", "assert_true(1 > 2)", ["the_rule", "1 > 2", "test_one.c:5"]),
+    ("unit", 'fail_msg("only %d", 3)', ["the_rule", "only 3"]),
+    ("unit", "block = malloc(1)", ["the_rule leaves 1 blocks"]),
+    ("unit", "assert(1 > 2)", ["during the_rule", "Assertion `1 > 2' failed"]),
+    ("asan", "free(block = malloc(1)); *block = 1", ["during the_rule", "heap-use-after-free"]),
+    ("unit", "misspelled++", ["the build", "test_one.c:5", "misspelled"]),
+    ("unit", "void missing(void); missing()", ["the build", "missing"]),
+], ids=["assertion", "message", "leak", "abort", "sanitizer", "compiler", "linker"])
+def test_the_last_screen_explains_a_failed_unit_test(tree, stage, statement, expected):
+    for name in ("unit_test.c", "unit_test.h", "leak_check.c", "leak_check.h"):
+        shutil.copy(TOOLS.parent / "tests/unit" / name, tree)
+    (tree / "test_one.c").write_text('#include "unit_test.h"\n#include <assert.h>\n#include <stdlib.h>\nchar *volatile block;\n'
+                                     f"TEST(the_rule) {{ {statement}; }}\n" + "".join(f"TEST(t{n}) {{}}\n" for n in range(30)))
+    (tree / "meson.build").write_text((tree / "meson.build").read_text().replace("'nothing'", "'nothing', 'c'") + """
+test('test_one', executable('t', 'test_one.c', 'unit_test.c', 'leak_check.c', dependencies: dependency('cmocka'),
+                            c_args: '-D_GNU_SOURCE', link_args: '-Wl,--wrap=setenv'))
+""")
+    check_last_screen(tree, stage, *expected)
+
+
+def test_the_last_screen_explains_a_failed_tour(whole_tree):
+    (whole_tree / "tests/tour/tour.py").write_text(
+        "import traceback\ntry:\n    assert 1 > 2, 6 * 7\nexcept Exception:\n"
+        "    raise SystemExit(traceback.format_exc() + 'not ok - a job moves')\n")
+    check_last_screen(whole_tree, "tour", "the tour: a job moves", "tour.py:3: assert 1 > 2", "AssertionError: 42")
+
+
+def test_the_last_screen_explains_a_scenario_that_fails_among_others(whole_tree, built):
+    (whole_tree / "late").write_text("members 10\nsettle within 1ms\nat 0s start all over 1s\n")
+    simulator = Path(OURS.path).with_name("serf-sim")
+    add_tool(whole_tree, "sim-digests", rf'case "$*" in --list) printf "late\nform\nform\n";; *late*) {simulator} "$@";; esac')
+    done = run(whole_tree, "sim")
+    assert re.match(r"serf-sim --seed 1 late: agreement\n(.*\n)* +what ", last_screen(done))
+    assert repeat(whole_tree, done).stdout.startswith("late: FAILED\n")
+
+
+def test_a_job_that_raises_an_exception_fails_the_run(whole_tree):
+    write(whole_tree, "test_one.py", "def test_good():\n    pass\n")
+    (whole_tree / "tools/build-release").unlink()
+    check_last_screen(whole_tree, "packaging", "FileNotFoundError", "tools/build-release")
+
+
+# --- The number of jobs ---
+
+
+@pytest.mark.parametrize("membership, files, expected", [
+    ("0::/", {}, 8),
+    ("0::/", {"cpu.max": "max 100000"}, 8),
+    ("0::/", {"cpu.max": "150000 100000"}, 2),
+    ("0::/", {"cpu.max": "6400000 100000"}, 8),
+    ("0::/a/b", {"a/b/cpu.max": "400000 100000", "a/cpu.max": "10000 100000"}, 1),
+    ("2:cpu,cpuacct:/docker/a\n0::/", {"cpu/cpu.cfs_quota_us": "300000", "cpu/cpu.cfs_period_us": "100000"}, 3),
+    ("2:cpu:/", {"cpu/cpu.cfs_quota_us": "-1", "cpu/cpu.cfs_period_us": "100000"}, 8),
+])
+def test_the_cpus_are_limited_by_the_affinity_mask_and_by_every_quota(tmp_path, monkeypatch, membership, files, expected):
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: set(range(8)))
+    for name, text in {"proc/self/cgroup": membership, **{f"sys/fs/cgroup/{name}": files[name] for name in files}}.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(f"{text}\n")
+    assert cpus.usable(tmp_path) == expected
+
+
+@pytest.mark.parametrize("value, expected", [("", "6\n"), ("3", "3\n"), ("0", "TEST_JOBS is '0'"), ("x", "TEST_JOBS is 'x'")])
+def test_one_cpu_runs_six_files_at_once_unless_test_jobs_is_set(monkeypatch, value, expected):
+    monkeypatch.setenv("TEST_JOBS", value)
+    done = subprocess.run(["taskset", "-c", str(min(os.sched_getaffinity(0))), sys.executable, "-Bc",
+                           "from testrunner import schedule; print(schedule.WAITING_AT_ONCE)"], cwd=TOOLS, capture_output=True,
+                          text=True, check=False)
+    assert (done.stdout + done.stderr).startswith(expected)

@@ -186,6 +186,9 @@ static void count_resources(struct resources *resources)
 static int set_up(void **state)
 {
     current = &guarded_tests[next_test++];
+    /* TAP names a test only when it ends, and tools/run-tests must also name one that aborts. */
+    if (getenv("CMOCKA_MESSAGE_OUTPUT"))
+        print_error("# running %s\n", current->test->name);
     current->completed = false;
     current->first_state = *state;
     count_resources(&current->before);

@@ -2,6 +2,7 @@
 
 The tests of the last release also run with it, so it must not import anything from tests/."""
 
+import json
 import os
 import sys
 import time
@@ -32,6 +33,9 @@ def pytest_sessionstart() -> None:
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool:
     """Runs a test, and runs it again if it failed while the machine stalled."""
     item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+    if path := os.environ.get("TEST_STARTS"):  # Nothing else names a test that hangs, or that kills pytest.
+        with open(path, "a", encoding="utf-8") as starts:
+            print(time.time(), item.name, file=starts)
     notes: list[tuple[str, object]] = []
     for tries in range(stalls.TRIES, 0, -1):
         began = time.monotonic()
@@ -40,7 +44,9 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
         late = stalls.worst_since(began)
         if tries == 1 or late < stalls.STALLED_S or not any(report.failed for report in reports):
             break
-        notes.append(("retried", f"failed while the machine stalled for {late:.1f} s"))
+        failed = next(report for report in reports if report.failed)
+        sections = "".join(f"\n----- {title}\n{text}" for title, text in failed.sections)
+        notes.append(("retried", json.dumps([late, failed.longreprtext, sections])))
         item._initrequest()  # type: ignore[attr-defined] # creates the fixtures again
     for report in reports:
         item.ihook.pytest_runtest_logreport(report=report)

@@ -154,7 +154,7 @@ def unpack(commit: str, tree: str, differences: Collection[tuple[str, str]]) -> 
 
 
 def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
-    """Returns the jobs for all tests of the last release, or only for those given as PATH::TEST."""
+    """Returns the jobs for all tests of the last release, or only for those given as PATH or PATH::TEST."""
     commit, differences = accepted()
     program_tree = os.path.join(ROOT, "build", f"released-{commit[:7]}")
     manifests_tree = f"{program_tree}-manifests"
@@ -169,7 +169,7 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     runs = [(path, program_tree, "") for path in paths if not matches(path, NOT_OF_THE_PROGRAM)]
     runs += [(path, manifests_tree, ", on the current manifests") for path in paths if matches(path, OF_THE_MANIFESTS)]
     for path, tree, suffix in runs:
-        chosen = [test for test in only if test.startswith(f"{path}::")]
+        chosen = [test for test in only if test.partition("::")[0] == path]
         if only and not chosen:
             continue
         for job in [suites.job(path, "build", tests=chosen, tree=tree)] if only else suites.jobs([path], tree=tree):
@@ -189,8 +189,9 @@ def without_accepted(job: Job, reasons: dict[str, str]) -> Tally:
         if reason := reasons.get(test) or reasons.get(test.split("[")[0]):
             tally.skips.append((f"last release: {failure.name}", f"accepted {reason}"))
         else:
-            failure.name, failure.rerun = f"last release: {failure.name}", f"released {test}"
             kept.append(failure)
+    for failure in kept + tally.retried:
+        failure.name, failure.rerun = f"last release: {failure.name}", f"released {failure.rerun.split(' ', 2)[-1]}"
     if kept and not kept[0].output:  # Only the first failure of a job has the output.
         kept[0].output = output
     tally.failures = kept

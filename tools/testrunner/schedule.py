@@ -6,12 +6,15 @@ mostly wait for protocol timers, so many run at once; but no new one starts whil
 import itertools
 import json
 import os
+import shlex
+import sys
 import threading
 import time
+import traceback
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from testrunner import stalls
+from testrunner import reasons, stalls
 from testrunner.tally import CPUS, ROOT, Tally, log
 
 DURATIONS = os.path.join(ROOT, "tests", "durations.json")  # {job: seconds}, written by --record
@@ -19,9 +22,11 @@ DEFAULT_S = 20.0  # for a job without a recorded duration
 # The estimate starts as if the machine had matched the recorded durations for this long, because the first few jobs
 # say little about its speed.
 PRIOR_S = 300
-WAITING_AT_ONCE = int(os.environ.get("TEST_JOBS", 6 * CPUS))
+TEST_JOBS = os.environ.get("TEST_JOBS") or str(6 * CPUS)
+if not TEST_JOBS.isdecimal() or int(TEST_JOBS) < 1:
+    sys.exit(f"TEST_JOBS is '{TEST_JOBS}'; set it to the number of test files to run at once, which is at least 1")
+WAITING_AT_ONCE = int(TEST_JOBS)
 LATE_S, RECENT_S = 0.1, 2  # The machine is overloaded if this process was delayed by LATE_S in the last RECENT_S.
-REASON_MAX = 300  # characters
 
 
 @dataclass(frozen=True)
@@ -107,7 +112,10 @@ class Schedule:
     def _run(self, job: Job) -> Tally:
         """Runs the job, or skips it if it depends on one that failed."""
         broken = [name for name in job.after if name in self.broken]
-        tally = Tally(skips=[(job.name, f"{broken[0]} failed")]) if broken else job.run()
+        try:
+            tally = Tally(skips=[(job.name, f"{broken[0]} failed")]) if broken else job.run()
+        except Exception as error:  # It would end only this thread, and the run could pass without the job.
+            tally = Tally().fail(job.name, "", traceback.format_exc(), f"{type(error).__name__}: {error}", shlex.join(sys.argv))
         if broken or tally.failures:
             self.broken.add(job.name)
         return tally
@@ -126,7 +134,7 @@ class Schedule:
         log(f"[{len(self.took)}/{len(self.seconds)}] {job.name}: {tally} in {self.took[job.name]:.0f} s; "
             f"about {self.seconds_left(time.monotonic()) / 60:.1f} min left")
         for failure in tally.failures:
-            log(f"    FAILED {failure.name}  {failure.reason[:REASON_MAX]}")
+            log(f"    FAILED {failure.name}  {' '.join(failure.reason.split())[:reasons.WIDTH_MAX]}")
 
     def record(self) -> None:
         """Saves the durations of this run, which decide the order and the sharding of later runs."""

@@ -7,6 +7,8 @@ addresses."""
 import ast
 import functools
 import glob
+import json
+import math
 import os
 import re
 import shutil
@@ -16,9 +18,9 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
-from testrunner import reaper
+from testrunner import reaper, reasons
 from testrunner.schedule import Job, known_durations
-from testrunner.tally import ALL, ROOT, Tally, log, run
+from testrunner.tally import ALL, ROOT, Failure, Tally, log, run
 from testrunner.unit import SANITIZED, SANITIZERS
 
 PYTEST = (sys.executable, "-m", "pytest")
@@ -97,6 +99,7 @@ def run_file(path: str, build: str, shard: str, tests: Sequence[str], tree: str)
     os.makedirs(RESULTS, exist_ok=True)
     environment = {"CSERF_BINARY": os.path.join(ROOT, build, "serf"), "PYTHONPATH": os.path.join(ROOT, "tools"),
                    "CSERF_CLIENT": os.path.join(ROOT, "build", "serf"), "PYTHONDONTWRITEBYTECODE": "1", "SHARD": shard,
+                   "TEST_STARTS": f"{stem}.starts",
                    "SERF_BINARY": os.environ.get("SERF_BINARY", os.path.join(ROOT, "build", "hashicorp", "serf"))}
     if build == SANITIZED:
         environment.update({name: f"{options}:log_path={stem}" for name, options in SANITIZERS.items()})
@@ -111,11 +114,18 @@ def run_file(path: str, build: str, shard: str, tests: Sequence[str], tree: str)
     if os.path.exists(f"{stem}.xml"):
         read_junit(f"{stem}.xml", path, rerun, tally, output)
     if status not in ("0", "1", "5") or status == "1" and not tally.failures:
-        tally.fail(f"{path}: pytest exited with {status}", rerun, output)
+        tally.fail(f"{path}: pytest exited with {status}{during(stem, math.inf)}", rerun, output)
     for report in sorted(glob.glob(f"{glob.escape(stem)}.[0-9]*")):
         with open(report, encoding="utf-8", errors="replace") as file:
-            tally.fail(f"{path}: sanitizer report", rerun, file.read())
+            tally.fail(f"{path}: sanitizer report{during(stem, os.path.getmtime(report))}", rerun, file.read())
     return tally
+
+
+def during(stem: str, moment: float) -> str:
+    """Returns " during TEST" for the last test that began before a value of time.time(), or nothing."""
+    path = Path(f"{stem}.starts")
+    starts = [line.partition(" ") for line in path.read_text("utf-8").splitlines()] if path.exists() else []
+    return next((f" during {name}" for began, _, name in reversed(starts) if float(began) <= moment), "")
 
 
 def read_junit(report: str, path: str, rerun: str, tally: Tally, output: str) -> None:
@@ -127,15 +137,17 @@ def read_junit(report: str, path: str, rerun: str, tally: Tally, output: str) ->
         if failed is not None:
             # Collection errors and pytest's internal errors are reported as cases too, but cannot be selected by name.
             is_test = case.get("classname") not in ("", "pytest")
-            tally.fail(f"{path}: {name}", f"{rerun}::{name}" if is_test else rerun, "" if tally.failures else output)
-            tally.failures[-1].reason = " ".join(failed.get("message", "").split())
+            tally.fail(f"{path}: {name}", f"{rerun}::{name}" if is_test else rerun, "" if tally.failures else output,
+                       reasons.of_pytest(failed.text or failed.get("message", "")))
         elif skipped is not None:
             tally.skips.append((f"{path}: {name}", skipped.get("message") or "no reason given"))
         else:
             tally.passed += 1
         for note in case.iter("property"):
             if note.get("name") == "retried":
-                tally.retried.append(f"{path}: {name} {note.get('value')}")
+                late, traceback, sections = json.loads(note.get("value", ""))
+                tally.retried.append(Failure(f"{path}: {name} failed while the machine stalled for {late:.1f} s",
+                                             f"{rerun}::{name}", traceback + sections, reasons.of_pytest(traceback)))
             elif note.get("name") == "slow wait":
                 tally.slow_waits.append(f"{path}: {name}: {note.get('value')}")
             elif note.get("name") == "table":

@@ -2,12 +2,15 @@
 
 import os
 import re
+import shlex
 import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from testrunner import cpus, reasons
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-CPUS = os.cpu_count() or 1
+CPUS = cpus.usable()
 ALL = bool(os.environ.get("TEST_ALL"))  # whether the tests that are marked `slow` also run
 FILES_NAMED_MAX = 4  # in the line for one reason to skip tests
 
@@ -15,11 +18,16 @@ FILES_NAMED_MAX = 4  # in the line for one reason to skip tests
 @dataclass
 class Failure:
     name: str
-    # What `tools/run-tests failed` runs: a stage, "unit BUILD PROGRAM", "pytest BUILD PATH::TEST" or
-    # "released PATH::TEST".
+    # An argument for tools/run-tests: a stage, "build BUILD [TARGET ...]", "unit BUILD PROGRAM",
+    # "pytest BUILD PATH[::TEST]" or "released PATH[::TEST]".
     rerun: str
     output: str  # empty if an earlier failure of the same job already has it
-    reason: str  # a one-line summary
+    reason: str  # the assertion or the diagnostic
+    command: str = ""  # a more direct way to repeat it than `rerun`, if there is one
+
+    def __str__(self) -> str:
+        command = self.command or shlex.join(["tools/run-tests", self.rerun.removeprefix("pytest build ")])
+        return "\n    ".join([self.name, *reasons.shortened(self.reason), f"to repeat it: {command}"])
 
 
 @dataclass
@@ -27,7 +35,7 @@ class Tally:
     passed: int = 0
     skips: list[tuple[str, str]] = field(default_factory=list)  # ("FILE: TEST" or a job's name, reason)
     failures: list[Failure] = field(default_factory=list)
-    retried: list[str] = field(default_factory=list)  # tests that ran again, each with the reason
+    retried: list[Failure] = field(default_factory=list)  # failures during a stall, after which the test ran again
     slow_waits: list[str] = field(default_factory=list)  # waits that used over a third of their timeout
     tables: list[str] = field(default_factory=list)  # Markdown tables that tests have reported
 
@@ -39,9 +47,8 @@ class Tally:
         self.slow_waits += other.slow_waits
         self.tables += other.tables
 
-    def fail(self, name: str, rerun: str, output: str) -> "Tally":
-        last_line = output.strip().rsplit("\n", 1)[-1]
-        self.failures.append(Failure(name, rerun, output, last_line))
+    def fail(self, name: str, rerun: str, output: str, reason: str = "", command: str = "") -> "Tally":
+        self.failures.append(Failure(name, rerun, output, reason or reasons.of_output(output), command))
         return self
 
     def read_slow_waits(self, name: str, output: str) -> None:

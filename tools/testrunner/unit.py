@@ -1,5 +1,6 @@
 """Builds with Meson, runs the unit test programs, and counts the tests inside them."""
 
+import dataclasses
 import json
 import os
 import re
@@ -7,8 +8,8 @@ import shutil
 import time
 from collections.abc import Sequence
 
-from testrunner import reaper, stalls
-from testrunner.tally import CPUS, ROOT, Tally, log, run
+from testrunner import reaper, reasons, stalls
+from testrunner.tally import CPUS, ROOT, Failure, Tally, log, run
 
 MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
 SANITIZED = "build-asan"
@@ -30,31 +31,33 @@ PROGRAMS_AT_ONCE = os.environ.get("MESON_TESTTHREADS", str(CPUS + 2))  # Many of
 
 def build(directory: str, *targets: str) -> Tally:
     """Configures and builds a build directory. It counts as a test only if it fails."""
+    rerun = " ".join(["build", directory, *targets])
     if not os.path.exists(os.path.join(ROOT, directory, "build.ninja")):
         result = run([MESON, "setup", directory, *OPTIONS[directory]])
         if result.returncode != 0:
-            return Tally().fail(f"{directory}: the configuration", "build", result.stdout)
+            return Tally().fail(f"{directory}: the configuration", rerun, result.stdout)
     result = run(["ninja", "-C", directory, *targets])
     for warning in re.findall(r"(?m)^.*: warning: .*$", result.stdout):
         log(warning)
-    return Tally() if result.returncode == 0 else Tally().fail(f"{directory}: the build", "build", result.stdout)
+    return Tally() if result.returncode == 0 else Tally().fail(f"{directory}: the build", rerun, result.stdout)
 
 
 def unit_tests(directory: str, only: Sequence[str] = (), wrapper: Sequence[str] = ()) -> Tally:
     """Runs all test programs of a build, or the named ones. Those that fail during a stall run again."""
     tallies: dict[str, Tally] = {}
-    retried: list[str] = []
+    retried: list[Failure] = []
     for tries in range(stalls.TRIES, 0, -1):
         began = time.monotonic()
         programs, output = run_programs(directory, only, wrapper)
         if not programs:
-            return Tally().fail(f"{directory}: no unit test ran", "unit", output)
+            return Tally().fail(f"{directory}: no unit test ran", " ".join(["unit", directory, *only]), output)
         tallies.update({program["name"]: read_program(directory, program) for program in programs})
         only = [name.split()[-1] for name, tally in tallies.items() if tally.failures]
         late = stalls.worst_since(began)
         if not only or late < stalls.STALLED_S or tries == 1:
             break
-        retried += [f"{directory}: {name} failed while the machine stalled for {late:.1f} s" for name in only]
+        retried += [dataclasses.replace(failure, name=f"{failure.name} failed while the machine stalled for {late:.1f} s")
+                    for tally in tallies.values() for failure in tally.failures]
     total = Tally(retried=retried)
     for tally in tallies.values():
         total.add(tally)
@@ -77,21 +80,30 @@ def run_programs(directory: str, only: Sequence[str], wrapper: Sequence[str]) ->
         return [], result.stdout
 
 
+def errors_by_test(stderr: str) -> dict[str, str]:
+    """Splits a program's standard error at the lines with which tests/unit/leak_check.c announces each test."""
+    _, *pieces = re.split(r"# running (.*)\n", stderr)
+    return dict(zip(pieces[::2], pieces[1::2]))
+
+
 def read_program(directory: str, program: dict[str, str]) -> Tally:
     """Counts the tests in one program by its TAP output. A program without TAP output counts as one test."""
     name, rerun = f"{directory}: {program['name']}", f"unit {directory} {program['name'].split()[-1]}"
     output = program.get("stdout", "") + program.get("stderr", "")
     tally = Tally()
     tally.read_slow_waits(name, output)
+    errors = errors_by_test(program.get("stderr", ""))
     planned = None
-    for line in output.splitlines():
+    for line, comments in re.findall(r"(?m)^(.*)\n?((?:# (?!running |not ok |ok ).*\n)*)", output):
         match = re.match(r"(not )?ok (?:\d+ )?-? ?(.*)$", line)
         if match and (skip := re.search(r"#\s*SKIP\s*(.*)$", line, re.IGNORECASE)):
             title = match[2].split("#")[0].strip()  # cmocka puts the test's name after SKIP instead
             tally.skips.append((f"{name}: {title or skip[1].strip()}",
                                 skip[1].strip() if title else "a precondition, such as running as root, does not hold"))
         elif match and match[1]:
-            tally.fail(f"{name}: {match[2]}", rerun, output)
+            # cmocka reports an assertion in comments, but fail_msg() and the leak check write to standard error.
+            printed = reasons.of_output(errors.get(match[2].partition(" ")[0], ""))
+            tally.fail(f"{name}: {match[2]}", rerun, "" if tally.failures else output, re.sub("(?m)^# ", "", comments) + printed)
         elif match:
             tally.passed += 1
         elif plan := re.match(r"1\.\.(\d+)", line):
@@ -101,7 +113,12 @@ def read_program(directory: str, program: dict[str, str]) -> Tally:
     if program["result"] == "SKIP":
         tally.skips.append((name, output.strip().splitlines()[-1] if output.strip() else "skipped"))
     elif not good and not tally.failures or planned is not None and seen < planned:
-        tally.fail(f"{name} exited with {program['result']} ({program.get('returncode')})", rerun, output)
+        name += f" exited with {program['result']} ({program.get('returncode')})"
+        if len(errors) > seen:
+            test, printed = errors.popitem()
+            tally.fail(f"{name} during {test}", rerun, output, reasons.of_output(printed) or "the test printed nothing")
+        else:
+            tally.fail(name, rerun, output)
     elif good and planned is None and not seen:
         tally.passed += 1
     return tally

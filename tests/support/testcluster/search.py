@@ -31,6 +31,7 @@ from testcluster.cluster import KubeTestCluster  # noqa: E402
 from testcluster.flavors import FLAVORS  # noqa: E402
 from testcluster.network import has_ipv6  # noqa: E402
 from localcluster import kernel  # noqa: E402
+from testrunner import cpus  # noqa: E402
 
 REMEMBER_SECONDS = 30
 REMEMBERS = 0.2  # of the starts that use DNS
@@ -96,7 +97,7 @@ def main():
     parser.add_argument("--flavors", default=",".join(FLAVORS))
     parser.add_argument("--sizes", default="5,20")
     parser.add_argument("--reference", action="store_true")
-    parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1))
+    parser.add_argument("--jobs", type=int, default=2 * cpus.usable())
     parser.add_argument("--keep", help="directory for what failed")
     options = parser.parse_args()
     program = SERF if options.reference else OURS
