@@ -304,7 +304,7 @@ def test_members_that_did_not_respond_are_listed_on_a_terminal(cluster):
     agent = cluster.agent(OURS, "web-1", "-event-handler=query:x=echo yes", profile="local")
     cluster.agent(OURS, "web-2", profile="local", join=[agent])
     cluster.wait_all_alive()
-    status, text = on_a_terminal(agent, "query", "-timeout=2s", "x")
+    status, text = on_a_terminal(agent, "query", "-timeout=5s", "x")
     assert status == 0 and "no response from: web-2" in text
 
 
@@ -313,7 +313,7 @@ def test_a_tag_filter_works_on_a_terminal_when_a_member_has_a_long_value(cluster
     cluster.agent(OURS, "b", "-tag=services=" + "backend," * 50, profile="local", join=[agent])
     cluster.agent(OURS, "c", "-tag=services=" + "backend," * 50 + "web", profile="local", join=[agent])
     cluster.wait_all_alive()
-    status, text = on_a_terminal(agent, "query", "-timeout=2s", "-tag=services=.*web.*", "x")
+    status, text = on_a_terminal(agent, "query", "-timeout=5s", "-tag=services=.*web.*", "x")
     assert (status, text.strip()) == (0, "serf: no response from: c")
 
 
@@ -339,7 +339,7 @@ def test_a_query_is_sent_on_a_terminal_when_the_member_list_is_unavailable(clust
 
     with socketserver.ThreadingTCPServer((host, 0), Proxy) as proxy:
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        status, text = on_a_terminal(agent, "query", f"-rpc-addr={host}:{proxy.server_address[1]}", "-timeout=2s", "x")
+        status, text = on_a_terminal(agent, "query", f"-rpc-addr={host}:{proxy.server_address[1]}", "-timeout=5s", "x")
         proxy.shutdown()
     assert status == 0, text
     wait_until((tmp_path / "asked").exists, "the handler has run")

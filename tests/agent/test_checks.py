@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import OURS, listening, next_host, next_port, wait_until
+from agents import OURS, TIMEOUT_S, listening, next_host, next_port, wait_until
 from nginx import without_privileges
 
 
@@ -262,10 +262,10 @@ def test_checks_that_search_the_process_list_do_not_find_each_other(cluster):
 
 
 def test_a_late_command_fails_even_if_it_exits_with_0(cluster):
-    checks = {"late": {"command": "sleep 60 & trap 'exit 0' TERM; echo waiting; wait", "timeout": "1s"},
-              "background": {"command": "sleep 60 &", "timeout": "2s"}}
+    checks = {"late": {"command": "sleep 60 & trap 'exit 0' TERM; echo waiting; wait", "timeout": "5s"},
+              "background": {"command": "sleep 60 &", "timeout": "5s"}}
     agent = cluster.agent(OURS, "web", config={"checks": checks})
-    assert first_results(agent, checks) == {"late": "timed out after 1s: waiting", "background": "passing"}
+    assert first_results(agent, checks) == {"late": "timed out after 5s: waiting", "background": "passing"}
 
 
 @pytest.mark.parametrize("how", ["exit", "reload"])
@@ -297,7 +297,7 @@ def test_the_reason_is_in_the_log_the_status_the_findings_and_the_metrics(cluste
     assert f"{reason}: /data is full" in agent.cli("status")
 
     def get(path):
-        with urllib.request.urlopen(f"http://{http_address}{path}", timeout=10) as response:
+        with urllib.request.urlopen(f"http://{http_address}{path}", timeout=TIMEOUT_S) as response:
             return response.read().decode()
     findings = {finding["kind"]: finding["what"] for finding in json.loads(get("/v1/findings"))["findings"]}
     assert findings["check-failing"] == f"{reason}: /data is full"

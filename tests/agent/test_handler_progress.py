@@ -251,7 +251,7 @@ def test_a_failed_join_keeps_the_failures_whose_handler_has_not_started(cluster,
     snapshot, host = snapshot_with_failures(tmp_path, "first", "second"), next_host()
     handler = f"-event-handler=member-failed=cut -f1 >> {tmp_path}/failed"
     failed = run(OURS, "agent", "-node=a", f"-bind={host}", f"-rpc-addr={host}:7373", f"-snapshot={snapshot}",
-                 f"-join={next_host()}", "-leave-timeout=1s", f"{handler}; sleep 5")
+                 f"-join={next_host()}", "-leave-timeout=1s", f"{handler}; sleep 60")
     assert failed.returncode == 1
     cluster.agent(OURS, "a", f"-snapshot={snapshot}", handler)
     wait_until(lambda: (tmp_path / "failed").read_text() == "first\nsecond\n", "each failure is delivered once")

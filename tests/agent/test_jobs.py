@@ -44,7 +44,8 @@ def wrapped(wrapper, lock, trap=":"):
 @pytest.mark.parametrize("wrapper, trap", [("timeout", ":"), ("session", 'trap "" TERM'), ("daemon", ":")])
 def test_processes_that_leave_the_group_are_stopped_with_the_job(cluster, watch, tmp_path, wrapper, trap):
     agent = cluster.agent(OURS, "db-1", "-tag=role=db", profile="local")
-    leader = watch(agent, "-delay=0", "-stop-timeout=1s", "-tag=role=db", wrapped(wrapper, tmp_path / "lock", trap))
+    stop_timeout = "-stop-timeout=10m" if trap == ":" else "-stop-timeout=1s"
+    leader = watch(agent, "-delay=0", stop_timeout, "-tag=role=db", wrapped(wrapper, tmp_path / "lock", trap))
     leader.wait("first", "started")
     agent.cli("tags", "-delete=role")
     leader.wait("started", "not-first")

@@ -7,7 +7,7 @@ import select
 
 import pytest
 
-from agents import OURS, wait_until
+from agents import OURS, TIMEOUT_S, wait_until
 
 
 class Monitor:
@@ -32,7 +32,7 @@ class Monitor:
 
     def stop(self):
         self.process.terminate()
-        self.process.wait(10)
+        self.process.wait(TIMEOUT_S)
         os.close(self.descriptor)
 
 

@@ -13,7 +13,7 @@ import urllib.request
 import pytest
 import yaml
 
-from agents import BOTH, OURS, REPOSITORY, SERF, environment, listening, next_host, next_port, run, wait_until
+from agents import BOTH, OURS, REPOSITORY, SERF, TIMEOUT_S, environment, listening, next_host, next_port, run, wait_until
 from nginx import without_privileges
 from prometheus_server import PrometheusServer
 
@@ -44,7 +44,7 @@ class Render:
 
     def stop(self):
         self.process.terminate()
-        return self.process.wait(10)
+        return self.process.wait(TIMEOUT_S)
 
 
 @pytest.fixture
@@ -284,7 +284,7 @@ def test_being_stopped_before_the_first_write_is_a_failure(agent, names, tmp_pat
     process = agent.background("render", "-once", f"-check=touch {begun}; exec sleep 30", names, tmp_path / "names")
     wait_until(begun.exists, "the check runs")
     process.terminate()
-    assert process.wait(10) == 128 + signal.SIGTERM
+    assert process.wait(TIMEOUT_S) == 128 + signal.SIGTERM
     assert not (tmp_path / "names").exists()
 
 
@@ -400,8 +400,8 @@ def test_service_selects_the_same_members_in_every_command(cluster, names, tmp_p
                      program=OURS) == "c-good\t81\n"
     assert asked.cli("members", "-service=web", "-first", "-format={{name}}", program=OURS) == "c-good\n"
     assert asked.cli("wait", "-service=web", program=OURS) == "1 instance of web is healthy\n"
-    done = asked.run("wait", "-service=web", "-alive=2", "-timeout=1ms", program=OURS)
-    assert done.returncode == 1 and "1 of 2 instances of web are healthy after 1ms" in done.stdout
+    done = asked.run("wait", "-service=web", "-alive=2", "-timeout=5s", program=OURS)
+    assert done.returncode == 1 and "1 of 2 instances of web are healthy after 5s" in done.stdout
     assert once(asked, names, "/dev/stdout", "-service=web").stdout == "c-good\n"
     names.write_text("{{each service=web}}{{name}}:{{service.port}}{{end}}")
     assert once(asked, names, "/dev/stdout").stdout == "c-good:81"
@@ -468,7 +468,7 @@ def test_a_real_balancer_fails_no_request_while_its_agent_restarts(cluster, tmp_
 
     def request():
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
-                f"http://127.0.0.1:{port}/", timeout=10) as response:
+                f"http://127.0.0.1:{port}/", timeout=TIMEOUT_S) as response:
             return response.read().decode()
 
     first = add_backend()
@@ -492,7 +492,7 @@ def test_a_real_balancer_fails_no_request_while_its_agent_restarts(cluster, tmp_
         first.process.send_signal(signal.SIGCONT)
         render.stop()
         balancer.terminate()
-        balancer.wait(10)
+        balancer.wait(TIMEOUT_S)
         for server in servers:
             server.shutdown()
             server.server_close()

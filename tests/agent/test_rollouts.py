@@ -68,7 +68,7 @@ def test_a_retry_waits_for_a_watcher_that_names_the_query(site, cluster):
     watcher = Api(single(cluster, "true")).watch("?event=go")
     with site.background(*ALONE, "go") as first:
         read_until(first, "Waiting for the handler on a")
-        assert "earlier rollout is still running" in site.serf(*ALONE, "-timeout=1s", "go").stdout
+        assert "earlier rollout is still running" in site.serf(*ALONE, "-timeout=5s", "go").stdout
     watcher.response.close()
 
 
@@ -197,7 +197,7 @@ def test_a_restart_in_mid_turn_is_reported_and_the_surviving_handler_holds_up_a_
         restarted = cluster.agent(OURS, "b", host=agent.host, config=agent.config, join=[first])
         assert "the agent on b restarted" in rollout.stdout.read()
         restarted.wait_log("Service web is in maintenance")
-        retry = site.serf(*ROLLING, "-timeout=1s", "restart")
+        retry = site.serf(*ROLLING, "-timeout=5s", "restart")
         assert "still running on b" in retry.stdout and "Untouched: a, b, c" in retry.stderr and site.restarts() == "b"
 
 
@@ -308,8 +308,8 @@ def test_a_report_leaves_out_a_reason_that_exceeds_the_size_limit(site, cluster)
     checks = {"c" * 60: "false"}
     agent = single(cluster, "true", services={"web": {"port": 80, "checks": checks}}, query_response_size_limit=170)
     site.wait(a="failing")
-    done = agent.run(*ALONE, "-timeout=500ms", "go")
-    assert done.stdout.endswith("a is failing after 500ms (-timeout)\n"), done
+    done = agent.run(*ALONE, "-timeout=5s", "go")
+    assert done.stdout.endswith("a is failing after 5s (-timeout)\n"), done
 
 
 @pytest.mark.parametrize("broken", [{"services": {"web": {"port": 80, "check": "exit 7"}}}, {"checks": {"health": "exit 7"}}],

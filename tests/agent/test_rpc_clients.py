@@ -12,7 +12,7 @@ import time
 import pytest
 
 import protocol
-from agents import AGREE_SECONDS, OURS, environment, run, wait_until
+from agents import AGREE_SECONDS, OURS, TIMEOUT_S, environment, run, wait_until
 from rpc import RpcClient, RpcError
 
 pytestmark = pytest.mark.unsanitized  # it measures the agent's memory
@@ -99,7 +99,7 @@ class Readers:
 
     def stop(self):
         self._stop.set()
-        self.thread.join(10)
+        self.thread.join(TIMEOUT_S)
         assert self.problem is None, self.problem
 
 

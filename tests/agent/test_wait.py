@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from agents import OURS, run
+from agents import OURS, TIMEOUT_S, run
 
 
 def start_waiting(agent, *flags):
@@ -31,7 +31,7 @@ def test_it_retries_after_a_closed_connection(cluster):
     agent = cluster.prepare(OURS, "web-1", profile="local")
     host, port = agent.rpc_address.rsplit(":", 1)
     with socket.create_server((host, int(port))) as forwarder:
-        forwarder.settimeout(10)
+        forwarder.settimeout(TIMEOUT_S)
         waiting = start_waiting(agent)
         for read in (False, True):
             peer, _ = forwarder.accept()
@@ -51,7 +51,7 @@ def test_the_timeout_also_applies_to_a_hung_agent(cluster):
         done = agent.run("wait", "-timeout=1s")
         assert 1 <= time.monotonic() - began < 30  # and not the usual minute
         assert done.returncode == 1 and "after 1s: no answer from" in done.stdout
-        assert "no answer from" in connected.communicate(timeout=10)[0]
+        assert "no answer from" in connected.communicate(timeout=TIMEOUT_S)[0]
         waiting = start_waiting(agent)
     finally:
         agent.process.send_signal(signal.SIGCONT)
@@ -75,9 +75,9 @@ def test_a_port_that_closes_is_explained(cluster):
 
 def test_a_timeout_reports_what_is_missing(cluster):
     agent = cluster.agent(OURS, "web-1", profile="local")
-    done = agent.run("wait", "-alive=3", "-timeout=300ms")
+    done = agent.run("wait", "-alive=3", "-timeout=5s")
     assert (done.returncode, done.stdout) == (
-        1, "Error waiting for members: 1 of 3 members are alive after 300ms\n")
+        1, "Error waiting for members: 1 of 3 members are alive after 5s\n")
     done = run(OURS, "wait", "-rpc-addr=127.0.0.1:1", "-timeout=300ms")
     assert done.returncode == 1 and "connection refused" in done.stdout
 

@@ -9,7 +9,7 @@ import urllib.request
 
 import pytest
 
-from agents import OURS, environment, next_host, run
+from agents import OURS, TIMEOUT_S, environment, next_host, run
 
 
 @pytest.fixture
@@ -88,16 +88,16 @@ def test_a_join_at_another_port_names_the_right_one(cluster, agent):
 def test_a_browser_is_told_what_the_port_is_for(agent):
     for port, name in ((7946, "(bind)"), (7373, "(rpc_addr)")):
         with pytest.raises(urllib.error.HTTPError) as refused:
-            urllib.request.urlopen(f"http://{agent.host}:{port}/", timeout=10)
+            urllib.request.urlopen(f"http://{agent.host}:{port}/", timeout=TIMEOUT_S)
         text = refused.value.read().decode()
         assert refused.value.code == 400 and name in text and "http_addr" in text
     agent.wait_log(r"memberlist: Received invalid msgType .*; it speaks HTTP")
-    with urllib.request.urlopen(f"http://{agent.host}:7374/v1/members", timeout=10) as page:
+    with urllib.request.urlopen(f"http://{agent.host}:7374/v1/members", timeout=TIMEOUT_S) as page:
         assert json.load(page)["members"][0]["name"] == "web-1"
 
 
 @pytest.mark.parametrize("port", [7946, 7373, 7374])
 def test_a_tls_client_is_answered_immediately(agent, port):
-    with socket.create_connection((agent.host, port), timeout=5) as client:
+    with socket.create_connection((agent.host, port), timeout=TIMEOUT_S) as client:
         client.sendall(bytes.fromhex("16030100050100000100"))
         assert client.recv(100).startswith(b"HTTP/1.1 400 ")

@@ -61,7 +61,7 @@ class Answering:
                 return
             with peer:
                 try:
-                    peer.settimeout(5)
+                    peer.settimeout(AGREE_SECONDS)
                     peer.recv(1)
                     peer.sendall(self.text)
                     peer.shutdown(socket.SHUT_WR)

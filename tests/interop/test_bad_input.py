@@ -284,7 +284,7 @@ def test_a_flood_of_events_and_intents_is_bounded(pair):
         foreign.send(p.user_event(f"event-{number}", number, b"x" * 300),
                      p.join_intent(f"outsider-{number}", number))
         if number % 100 == 0:
-            foreign.wait_handled(20)
+            foreign.wait_handled()
     survives(target, foreign, before)
     info = target.info()["serf"]
     assert int(info["event_queue"]) <= 4096 + 512

@@ -140,7 +140,7 @@ def test_a_stream_that_does_not_decrypt_to_a_message_is_closed(encrypted, data):
     with p.StreamPeer(target) as stream:
         stream.send(data)
         stream.end()
-        assert stream.read_to_end(12) is not None
+        assert stream.read_to_end() is not None
     is_well(cluster, target, foreign)
     target.wait_log(r"\[(ERR|WARN)\] memberlist: ", since=mark)
     assert target.resident_kib() - before < 24 * 1024 * (8 if OURS.is_sanitized else 1)

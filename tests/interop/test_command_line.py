@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from agents import (BOTH, OURS, SERF, next_host, other, run, wait_until)
+from agents import BOTH, OURS, SERF, TIMEOUT_S, next_host, other, run, wait_until
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 MATRIX = pytest.mark.parametrize(
@@ -112,7 +112,7 @@ class Monitor:
     def stop(self):
         if self.process.poll() is None:
             self.process.send_signal(signal.SIGINT)
-        return self.process.wait(10)
+        return self.process.wait(TIMEOUT_S)
 
 
 @MATRIX
@@ -140,7 +140,7 @@ def test_monitor_says_when_the_agent_goes_away(mixed_cluster, agent_kind, comman
     monitor = Monitor(agent, command_line, "INFO")
     monitor.wait_for("Serf agent starting")
     agent.kill()
-    assert monitor.process.wait(10) == 1
+    assert monitor.process.wait(TIMEOUT_S) == 1
     assert monitor.text().endswith("Remote side ended the monitor! This usually means that the\n"
                                    "remote side has exited or crashed.\n")
 

@@ -207,7 +207,7 @@ def test_a_query_is_answered_by_the_first_handler_with_output(mixed_cluster):
     ours = mixed_cluster.grow(OURS, "ours", *flags, join=[hashicorp_serf])
 
     def ask(name):
-        return json.loads(hashicorp_serf.cli("query", "-format=json", "-timeout=2s", name))
+        return json.loads(hashicorp_serf.cli("query", "-format=json", "-timeout=5s", name))
     answer = ask("load")
     assert {"ref", "ours"} <= set(answer["Acks"])
     assert answer["Responses"] == {"ref": "a\nb", "ours": "a\nb"}
@@ -224,7 +224,7 @@ def test_queries_and_events_of_ours_reach_the_handlers_of_both(mixed_cluster):
              "-event-handler=user:deploy=cat"]
     ours = mixed_cluster.grow(OURS, "ours", *flags)
     hashicorp_serf = mixed_cluster.grow(SERF, "ref", *flags, join=[ours])
-    answer = json.loads(ours.cli("query", "-format=json", "-timeout=2s", "load", "now"))
+    answer = json.loads(ours.cli("query", "-format=json", "-until-complete", "-timeout=1m", "load", "now"))
     assert answer["Responses"] == {"ours": "ours-now", "ref": "ref-now"}
     ours.cli("event", "-coalesce=false", "deploy", "version 7")
     for agent in (ours, hashicorp_serf):

@@ -74,7 +74,7 @@ def act_in_parallel(both):
         observed.victim.kill()
     for observed in both:
         observed.agent.cli("event", "a b:c", "payload")
-        observed.agent.cli("query", "-timeout=2s", "uptime")
+        observed.agent.cli("query", "-timeout=5s", "uptime")
         observed.leaver.cli("tags", "-set", "role=web")
         wait_until(lambda: observed.members_tag(observed.leaver.name) == "web",
                    f"{observed.agent} sees the tag")

@@ -12,7 +12,7 @@ import zlib
 import pytest
 
 import protocol as p
-from agents import BOTH, REPOSITORY, next_host, wait_until
+from agents import BOTH, REPOSITORY, TIMEOUT_S, next_host, wait_until
 
 PAGES = REPOSITORY / "docs/protocol"
 CAPTURES = REPOSITORY / "tests/support/captures.txt"
@@ -185,7 +185,7 @@ def test_a_member_implemented_from_the_pages_joins_a_cluster(mixed_cluster, tmp_
         wait_until(lambda: ("event purge-cache /products" in log.read_text(), log.read_text()), "the member hears the event")
         assert not [agent for agent in everybody if agent.log_lines("Suspect page has failed|Refuting")]
         member.send_signal(signal.SIGINT)
-        assert member.wait(10) == 0, log.read_text()
+        assert member.wait(TIMEOUT_S) == 0, log.read_text()
         mixed_cluster.wait_status("page", "left", agents=everybody)
     finally:
         member.kill()

@@ -12,7 +12,7 @@ import subprocess
 import pytest
 
 import quick_start
-from agents import AGREE_SECONDS, LOGS_FLOW, OURS, SERF, REPOSITORY, environment, wait_until
+from agents import AGREE_SECONDS, LOGS_FLOW, OURS, REPOSITORY, SERF, TIMEOUT_S, environment, wait_until
 
 AGENTS = ["serf agent -node=web-1 -bind=127.0.0.1",
           "serf agent -node=db-1 -bind=127.0.0.2 -rpc-addr=127.0.0.2:7373 -join=127.0.0.1"]
@@ -117,7 +117,7 @@ def test_settings_to_remove_before_a_rollback_are_those_that_serf_rejects(tmp_pa
     file = tmp_path / "all.json"
     file.write_text(json.dumps(dict.fromkeys(keys)), "utf-8")
     refused = subprocess.run([SERF.path, "agent", "-config-file", file], capture_output=True, text=True, check=False,
-                             timeout=10)
+                             timeout=TIMEOUT_S)
     assert refused.returncode == 1
     page = (REPOSITORY / "docs/from-serf.md").read_text("utf-8")
     steps_back = page.partition("## Back to Serf")[2].partition("`rpc_addr`")[0]

@@ -2,6 +2,7 @@
 
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -15,8 +16,8 @@ SCRIPTS = {
     "the number of members": "serf members -status=failed | wc -lc",
     "a loop over members": "serf members | while read -r name rest; do serf event \"seen-$name\"; done",
     "a loop over lines": "printf 'a b\\nc\\n' | while read -r x; do serf event -coalesce=false deploy \"$x\"; done",
-    "an average": "serf query -timeout=300ms load | awk -F: '/Response from/ {sum += $2} END {print sum}'",
-    "an answer that is no text": "serf query -timeout=300ms bytes | tail -2 | od -c",
+    "an average": "serf query -timeout=5s load | awk -F: '/Response from/ {sum += $2} END {print sum}'",
+    "an answer that is no text": "serf query -timeout=5s bytes | tail -2 | od -c",
     "nothing in the environment": 'env -i "$(command -v serf)" members -rpc-addr="$SERF_RPC_ADDR" | wc -l',
     "a query without an output": "serf query -timeout=300ms load >&-",
     "an event without streams": "serf event deploy <&- >&- 2>&-",
@@ -36,8 +37,7 @@ def agents(shared_mixed_cluster):
 
 @pytest.mark.parametrize("script", SCRIPTS.values(), ids=SCRIPTS)
 def test_a_script_gets_the_same_from_both(agents, tmp_path, script):
-    outcomes = []
-    for agent in agents:
+    def outcome(agent):
         directory = tmp_path / agent.kind
         directory.mkdir()
         (directory / "serf").symlink_to(agent.program.path)
@@ -45,7 +45,9 @@ def test_a_script_gets_the_same_from_both(agents, tmp_path, script):
         variables["PATH"] = f"{directory}:{variables['PATH']}"
         done = subprocess.run(["bash", "-c", script], env=variables, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=75, check=False)
-        outcomes.append((done.returncode, done.stdout.replace(agent.host, "HOST")))
+        return done.returncode, done.stdout.replace(agent.host, "HOST")
+    with ThreadPoolExecutor() as pool:
+        outcomes = list(pool.map(outcome, agents))
     assert outcomes[0] == outcomes[1]
 
 

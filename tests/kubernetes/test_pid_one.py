@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, environment, wait_until
+from agents import OURS, TIMEOUT_S, environment, wait_until
 
 PID_NAMESPACE = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"]
 
@@ -79,7 +79,7 @@ def test_a_command_ends_with_its_pod(agent, first_of, words):
     process, log = first_of(OURS.path, words[0], f"-rpc-addr={agent.rpc_address}", *words[1:])
     agent.wait_log("agent.ipc: Accepted client: ")
     os.kill(int(wait_until(lambda: child_of(process), "it is process 1")), signal.SIGTERM)
-    assert process.wait(5) == (0 if words[0] == "render" else 128 + signal.SIGTERM), log.read_text()
+    assert process.wait(TIMEOUT_S) == (0 if words[0] == "render" else 128 + signal.SIGTERM), log.read_text()
 
 
 @pytest.mark.parametrize("command", ["render", "watch"])

@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from agents import TIMEOUT_S
 from hardening import check_hardened
 
 pytestmark = pytest.mark.artifact("release")
@@ -84,7 +85,7 @@ def inside(tmp_path):
 
 def test_it_prints_its_version_in_an_empty_root(inside):
     result = subprocess.run([*inside, "/serf", "version"], capture_output=True, text=True,
-                            check=False, timeout=20)
+                            check=False, timeout=TIMEOUT_S)
     assert result.returncode == 0, result.stderr
     assert "Agent Protocol: 5 (Understands back to: 2)" in result.stdout
 
@@ -96,14 +97,14 @@ def test_an_agent_runs_resolves_and_leaves_in_an_empty_root(inside):
          "-retry-join", "nowhere.invalid"],
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     lines = []
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + TIMEOUT_S
     for line in agent.stdout:
         lines.append(line)
         if "error joining" in line or time.monotonic() > deadline:
             break
     agent.terminate()
     lines += agent.stdout.readlines()
-    agent.wait(20)
+    agent.wait(TIMEOUT_S)
     output = "".join(lines)
     assert "==> Serf agent running!" in output
     assert "nowhere.invalid" in output

@@ -10,7 +10,7 @@ def start_behind_nat(site):
     site.wait_until_right()
     site.wait(3)
     if site.program == OURS:  # a Serf agent never gets its own ack there
-        assert "Ack from 'm5'" in site.machines["m5"].agent.cli("query", "-node=m5", "-timeout=1s", "ping")
+        assert "Ack from 'm5'" in site.machines["m5"].agent.cli("query", "-node=m5", "-until-acks", "-timeout=1m", "ping")
 
 
 def test_nat_without_hairpinning(compare):

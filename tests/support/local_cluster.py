@@ -59,7 +59,7 @@ class LocalCluster:
         return [("logs of the replicas", self.command("logs").stdout)]
 
 
-def wait_for(condition, what, timeout_s=30):
+def wait_for(condition, what, timeout_s=TIMEOUT_S):
     """Waits until condition() is true, which it returns; fails naming `what` when it takes long."""
     deadline = time.monotonic() + timeout_s
     with waits.timed(what, timeout_s):

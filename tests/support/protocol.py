@@ -8,6 +8,7 @@ import time
 import zlib
 
 import waits
+from agents import TIMEOUT_S
 
 PING, INDIRECT_PING, ACK, SUSPECT, ALIVE, DEAD, PUSH_PULL, COMPOUND = range(8)
 USER, COMPRESS, ENCRYPT, NACK, CRC, ERR = range(8, 14)
@@ -291,14 +292,14 @@ class DatagramPeer:
         for datagram in datagrams:
             self.socket.sendto(datagram, (self.agent.host, self.agent.port))
 
-    def receive(self, seconds=5):
+    def receive(self, seconds=TIMEOUT_S):
         self.socket.settimeout(seconds)
         try:
             return self.socket.recv(65536)
         except (TimeoutError, socket.timeout):
             return None
 
-    def wait_handled(self, seconds=5):
+    def wait_handled(self, seconds=TIMEOUT_S):
         """Datagrams are handled in order, so the answer to a ping says that all before it were."""
         self.sequence += 1
         wanted = self.sequence
@@ -387,7 +388,7 @@ class StreamPeer:
             data += piece
         return data
 
-    def read_to_end(self, seconds=5):
+    def read_to_end(self, seconds=TIMEOUT_S):
         """All that comes until the other side closes; None when it does not close in time."""
         data, deadline = b"", time.monotonic() + seconds
         while True:

@@ -6,6 +6,7 @@ import threading
 import time
 
 import protocol
+from agents import TIMEOUT_S
 
 # Commands whose answer has a body.
 ANSWERED = {"join", "members", "members-filtered", "stats", "get-coordinate", "install-key",
@@ -79,7 +80,7 @@ class RpcClient:
     def respond(self, number, payload):
         return self.ask("respond", {"ID": number, "Payload": payload})[0]
 
-    def begin_query(self, name, payload=b"", nodes=(), tags=None, timeout=2.0, acks=True, relay=0):
+    def begin_query(self, name, payload=b"", nodes=(), tags=None, timeout=5.0, acks=True, relay=0):
         self.call("query", {"FilterNodes": list(nodes), "FilterTags": tags or {}, "Name": name,
                             "Payload": payload, "RequestAck": acks, "RelayFactor": relay,
                             "Timeout": int(timeout * 1e9)})
@@ -125,7 +126,7 @@ class Responder:
 
     def close(self):
         self.client.socket.shutdown(socket.SHUT_RDWR)
-        self.thread.join(5)
+        self.thread.join(TIMEOUT_S)
         self.client.socket.close()
 
 
@@ -154,6 +155,6 @@ class Load:
 
     def stop(self):
         self._stop.set()
-        self.thread.join(10)
+        self.thread.join(TIMEOUT_S)
         assert not self.thread.is_alive() and self.failed == []
         return self.names

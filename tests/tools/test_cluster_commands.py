@@ -242,7 +242,7 @@ def test_down_lets_everyone_leave_and_leaves_nothing_behind(cluster):
     cluster.up("--replicas", "3")
     pids = [cluster.look()["supervisor"], *(pod["pid"] for pod in cluster.look()["pods"])]
     assert cluster.must("down").count(" left after ") == 3
-    wait_for(lambda: not any(is_running(pid) for pid in pids), "all ended", 5)
+    wait_for(lambda: not any(is_running(pid) for pid in pids), "all ended")
     assert "nothing to do" in cluster.must("down")
     assert "no local cluster runs here" in cluster.command("scale", "3").stderr
 
@@ -251,7 +251,7 @@ def test_a_dead_supervisor_takes_its_replicas_along_and_is_replaced(cluster):
     cluster.up("--replicas", "2")
     pids = [pod["pid"] for pod in cluster.look()["pods"]]
     os.kill(cluster.look()["supervisor"], signal.SIGKILL)
-    wait_for(lambda: not any(is_running(pid) for pid in pids), "no orphans", 5)
+    wait_for(lambda: not any(is_running(pid) for pid in pids), "no orphans")
     assert "no local cluster runs here" in cluster.command("members").stderr
     cluster.up("--replicas", "2")
     assert cluster.look()["one_cluster"]
