@@ -186,5 +186,4 @@ mutate: ## list mutations of a module that no test detects: make mutate MODULE=s
 
 proof: ## measure the failure detector and rewrite its tables in the docs: make proof ONLY=--scale
 	@$(MAKE) --no-print-directory build
-	@for page in $$(grep -l -e '<!-- build/serf-sim.*$(ONLY)' docs/failure-detection.md bench/failure-detection.md); do \
-	    tools/write-tables $$page $(or $(ONLY),build/) || exit 1; done
+	@tools/write-tables bench/failure-detection.md $(or $(ONLY),build/)

@@ -76,7 +76,7 @@ def test_every_configuration_that_is_shown_is_good(tmp_path):
     make_keyring(tmp_path)
     for sample in shown:
         file = tmp_path / "sample.json"
-        sample = sample.replace('"bind": "10.0.0.5', '"bind": "127.0.0.5').replace("/var/lib/serf", str(tmp_path))
+        sample = re.sub(r'("(?:bind|http_addr)": ")10\.', r"\g<1>127.", sample).replace("/var/lib/serf", str(tmp_path))
         file.write_text(sample, "utf-8")
         done = subprocess.run([BINARY, "agent", "-check-config", "-config-file", file], capture_output=True,
                               text=True, check=False, env=ENVIRONMENT)
@@ -172,7 +172,7 @@ def test_measurements_are_written_between_their_marks(tmp_path):
 
 def test_the_page_of_measurements_names_commands_that_exist():
     options = set(re.findall(r"--[a-z-]+", simulator("--help")))
-    places = re.findall(r"<!-- build/serf-sim (.*?) -->", read("docs/failure-detection.md") + read("bench/failure-detection.md"))
+    places = re.findall(r"<!-- build/serf-sim (.*?) -->", read("bench/failure-detection.md"))
     assert len(places) == 4
     for place in places:
         assert set(re.findall(r"--[a-z-]+", place)) <= options

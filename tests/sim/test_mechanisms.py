@@ -32,7 +32,7 @@ def test_scenario_passes_with_its_mechanism_and_fails_without_it(mechanism):
         assert violation(mechanism, seed, "--without", mechanism), f"seed {seed} passes without {mechanism}"
 
 
-def test_every_switch_has_a_scenario_and_a_section_in_the_design_page():
+def test_every_switch_has_a_scenario_and_an_entry_in_the_design_page():
     switches = re.findall(r'\{"([a-z-]+)",', (ROOT / "tools/sim/mechanisms.c").read_text("utf-8"))
     documented = re.findall(r"`needs-([a-z-]+)`", (ROOT / "docs/design.md").read_text("utf-8"))
     assert sorted(switches) == MECHANISMS == sorted(set(documented))

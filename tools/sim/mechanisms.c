@@ -1,4 +1,4 @@
-/* The switches behind `serf-sim --without NAME`. Each name has a section in docs/design.md and a
+/* The switches behind `serf-sim --without NAME`. Each name has an entry in docs/design.md and a
  * scenario needs-NAME that fails without the mechanism. */
 #include "scenario.h"
 

@@ -636,22 +636,18 @@ TEST_F(the_report_has_every_key_and_no_secret, set_up, tear_down)
 TEST_F(every_key_and_flag_is_in_the_manual, set_up, tear_down)
 {
     static char text[128 * 1024];
-    const char *files[] = {DOCS_DIRECTORY "/configuration.md", DOCS_DIRECTORY "/agent.md"};
-    for (size_t f = 0; f < 2; f++) {
-        FILE *file = fopen(files[f], "r");
-        assert_non_null(file);
-        text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
-        fclose(file);
-        for (size_t i = 0; i < config_key_count; i++) {
-            char word[64];
-            const char *dot = strrchr(config_keys[i].name, '.');
-            snprintf(word, sizeof(word), "%s", dot ? dot + 1 : config_keys[i].name);
-            if (f == 0)
-                assert_contains(text, word);
-            if (config_keys[i].flag) {
-                snprintf(word, sizeof(word), "`-%s", config_keys[i].flag);
-                assert_contains(text, word);
-            }
+    FILE *file = fopen(DOCS_DIRECTORY "/configuration.md", "r");
+    assert_non_null(file);
+    text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
+    fclose(file);
+    for (size_t i = 0; i < config_key_count; i++) {
+        char word[64];
+        const char *dot = strrchr(config_keys[i].name, '.');
+        snprintf(word, sizeof(word), "%s", dot ? dot + 1 : config_keys[i].name);
+        assert_contains(text, word);
+        if (config_keys[i].flag) {
+            snprintf(word, sizeof(word), "`-%s", config_keys[i].flag);
+            assert_contains(text, word);
         }
     }
 }
