@@ -138,7 +138,7 @@ def read_junit(report: str, path: str, rerun: str, tally: Tally, output: str) ->
             # Collection errors and pytest's internal errors are reported as cases too, but cannot be selected by name.
             is_test = case.get("classname") not in ("", "pytest")
             tally.fail(f"{path}: {name}", f"{rerun}::{name}" if is_test else rerun, "" if tally.failures else output,
-                       reasons.of_pytest(failed.text or failed.get("message", "")))
+                       reasons.of_pytest(failed.text or failed.get("message") or ""))
         elif skipped is not None:
             tally.skips.append((f"{path}: {name}", skipped.get("message") or "no reason given"))
         else:
