@@ -101,25 +101,31 @@ class Machine:
                 os.rmdir(directory)
 
     def write(self, path, text):
-        (self.root / path.lstrip("/")).write_text(text, "utf-8")
+        file = self.root / path.lstrip("/")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text, "utf-8")
 
-    def command(self, script):
-        """Returns the words that run a bash script as USER, in that user's home directory."""
-        return ["nsenter", "--all", f"--target={self.init}", "setpriv", f"--reuid={USER}", f"--regid={USER}",
+    def command(self, script, user=USER):
+        """Returns the words that run a bash script as `user`, in the home directory of USER."""
+        return ["nsenter", "--all", f"--target={self.init}", "setpriv", f"--reuid={user}", f"--regid={user}",
                 "--init-groups", "env", "--ignore-environment", f"--chdir=/home/{USER}", f"PATH={PATH}",
                 "LC_ALL=C.UTF-8", "bash", "-c", script]
 
-    def run(self, script):
-        return subprocess.run(self.command(script), stdin=subprocess.DEVNULL, capture_output=True, text=True,
+    def run(self, script, text=""):
+        return subprocess.run(self.command(script), input=text, capture_output=True, text=True,
                               check=False, timeout=TIMEOUT_S)
 
-    def must(self, script):
-        done = self.run(script)
+    def must(self, script, text=""):
+        done = self.run(script, text)
         assert done.returncode == 0, f"{self.name}: {script}\n{done.stdout}{done.stderr}\n{self.journal()}"
         return done.stdout
 
+    def wait(self, script, *seconds):
+        wait_until(lambda: ((done := self.run(script)).returncode == 0, done.stdout + done.stderr),
+                   f"`{script}` succeeds on {self.name}", *seconds)
+
     def journal(self):
-        return self.run("sudo journalctl --no-pager --output=cat --unit=serf --unit=serf-render").stdout
+        return self.run("sudo journalctl --no-pager --output=cat --unit='serf*' | grep -v ' HTTP/1'").stdout
 
 
 @contextlib.contextmanager

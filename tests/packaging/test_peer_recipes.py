@@ -26,10 +26,10 @@ def machines(tmp_path_factory, private_network):
     with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
         for machine in machines:
             machine.must("sudo apt install -y ./cserf_*.deb")
-        key = machines[0].must("serf keygen").strip()
+        token = machines[0].must("sudo serf setup cluster")
+        for machine in machines[1:]:
+            machine.must("sudo serf setup join", token)
         for machine in machines:
-            machine.must(code_block("production.md", "KEY").removeprefix("$ ").replace("KEY", key))
-            machine.write("/etc/serf/serf.json", code_block("production.md", "retry_join"))
             machine.write("/etc/serf/dns.json", '{"dns_addr": ":7375"}')
             machine.must("sudo systemctl restart serf")
         machines[0].must("sudo serf wait -alive=4")

@@ -1,137 +1,55 @@
 """Follows docs/production.md on three Debian machines under systemd, with the package from `make deb`, and then puts
 that cluster through restarts, bad releases, a power cut and the recipes of other pages.
-tools/debian-root prepares the machines, so no network is needed.
+tools/debian-root prepares the machines, so no network is needed."""
 
-The commands and files come from the page. The last machines that it names in bold run each code block, and a block
-that is not a console session is the file whose path ends the sentence before it."""
-
-import contextlib
 import re
 import shlex
 import subprocess
-import threading
-import urllib.error
-import urllib.request
 
 import pytest
 
 from agents import REPOSITORY, timeout_after, wait_until
 from machine import booted
 from manual import code_block, sections
+from walkthrough import ADDRESSES, Site, no_request_fails, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
-ADDRESSES = {"lb-1": "10.0.0.1", "web-1": "10.0.0.2", "web-2": "10.0.0.3"}
-ROLLING_RESTART, OUTAGE = "Restart or deploy without downtime", "Cause an outage"
-SECTIONS = sections("production.md")
-DEPLOY = code_block("production.md", "serf query").splitlines()[0].removeprefix("$ ")
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+DEPLOY = code_block("production.md", "serf deploy").splitlines()[0].removeprefix("$ ")
 
 
-class Site:
-    def __init__(self, machines):
-        self.machines = machines
-        self.lb, *self.webs = machines
-        self.key = None
-
-    def follow(self, title):
-        machines = []
-        for prose, language, block in re.findall(r"(?ms)(.*?)^```(\w*)\n(.*?)^```$", SECTIONS[title]):
-            for named in re.findall(r"\*\*(.*?)\*\*", prose):
-                machines = [each for each in self.machines if named == "every machine" or each.name in named]
-            assert machines, f"no machine is named for {block}"
-            for machine in machines:
-                if language == "console":
-                    self.type(machine, block)
-                else:
-                    machine.write(re.search(r"`(/\S+)`:\s*$", prose)[1], block)
-
-    def type(self, machine, session):
-        """An indented line continues a command. Output on the page must match, up to a final "..."."""
-        for command, shown in re.findall(r"(?m)^\$ (.*\n(?: .*\n)*)((?:[^$].*\n)*)", session):
-            printed = machine.must(command.replace("KEY", self.key or "KEY"))
-            assert printed.startswith(shown.removesuffix("...\n")), f"{machine.name}: {command}{printed}"
-            if "keygen" in command:
-                self.key = printed.strip()
-
+class MonitoredSite(Site):
     def deploy(self, version="v2"):
-        return self.lb.run(DEPLOY.replace("v2", version))
-
-    def wait_versions(self, *versions):
-        def served():
-            seen = tuple(self.lb.run(f"curl -s http://{web.address}:8000/").stdout.strip() for web in self.webs)
-            return seen == versions, seen
-        wait_until(served, f"the instances serve {versions}")
-
-    def wait_states(self, *states):
-        def seen():
-            listed = self.lb.run("sudo serf services -all web").stdout
-            return listed.split()[2::3] == list(states), listed
-        wait_until(seen, f"the instances are {states}")
+        return self.lb.run(DEPLOY.replace("v2", version) + " 2>&1")
 
     def query(self, expression):
         return self.lb.run(f"promtool query instant http://localhost:9090 '{expression}'").stdout.strip()
 
     def wait_alert(self, labels):
         wait_until(lambda: (self.query(f"ALERTS{{{labels}}}"), self.query('{__name__=~"ALERTS|up|serf_service_.*"}')),
-                   f"there is an alert with {labels}", timeout_after(30))
-
-    def servers(self):
-        config = (self.lb.root / "etc/haproxy/haproxy.cfg").read_text("utf-8")
-        return re.findall(r"(?m)^ +server (\S+)", config.partition("\nbackend web\n")[2])
-
-    def wait_serving(self, *names):
-        def serving():
-            return self.servers() == list(names) and status_of_page() == 200, (self.servers(), self.lb.journal())
-        wait_until(serving, f"HAProxy has the servers {names}")
+                   f"there is an alert with {labels}", timeout_after(60))
 
     def wait_healthy(self):
-        def healthy():
-            done = self.lb.run("sudo serf status -all -check")
-            return done.returncode == 0, done.stdout
-        self.lb.must("sudo serf wait -alive=3 && sudo serf wait -service=web -alive=2")
         self.lb.must("sudo serf wait -tag 'job:backup=running.*'")
-        self.wait_serving("web-1", "web-2")
-        wait_until(healthy, "the cluster is healthy")
-
-
-def status_of_page():
-    try:
-        with HTTP.open(f"http://{ADDRESSES['lb-1']}/", timeout=30) as response:
-            response.read()
-            return response.status
-    except urllib.error.HTTPError as error:
-        return error.code
-    except OSError as error:
-        return str(error)
-
-
-@contextlib.contextmanager
-def no_request_fails():
-    statuses, stop = [], threading.Event()
-
-    def request():
-        while not stop.wait(0.05):
-            statuses.append(status_of_page())
-    client = threading.Thread(target=request)
-    client.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        client.join()
-    assert set(statuses) == {200}, f"of {len(statuses)} requests: {[each for each in statuses if each != 200]}"
+        super().wait_healthy()
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory, private_network):
-    """The cluster of the page, before its outage. Each test leaves it healthy."""
+    """The cluster of the walkthrough, with the additions that it links to. Each test leaves it healthy."""
     with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
-        site = Site(machines)
-        for title in SECTIONS:
-            if title != OUTAGE:
-                with no_request_fails() if title == ROLLING_RESTART else contextlib.nullcontext():
-                    site.follow(title)
+        site = MonitoredSite(machines)
+        *steps, deploy, application = sections("production.md").values()
+        for text in (application, *steps):
+            site.follow(text)
+        with no_request_fails():
+            site.follow(deploy)
+        site.key = site.lb.must("sudo cat /var/lib/serf/keyring.json").split('"')[1]
+        for web in site.webs:
+            web.write("/etc/serf/local.json", '{"tags": {"zone": "a"}}')
+        site.follow(passage("http-api.md", "Give an application access"), site.webs)
+        site.follow(passage("jobs.md", "Run a job on one machine"), site.webs)
+        site.follow(passage("monitoring.md", "Set up alerts"), machines)
         yield site
 
 
@@ -148,16 +66,30 @@ def test_the_cluster_is_encrypted_and_closed_to_ordinary_users(site):
 def test_the_deploy_has_run_once_on_each_machine_from_inside_the_sandbox(site):
     site.wait_versions("v2", "v2")
     for web in site.webs:
-        assert web.must("sudo journalctl --output=cat --unit=release@v2").count("Finished") == 1
+        assert web.must("sudo journalctl --output=cat --unit=serf-deploy@web").count("Running /srv/web/release v2") == 1
         assert web.must("grep NoNewPrivs /proc/$(systemctl show --value -p MainPID serf)/status") == "NoNewPrivs:\t1\n"
         assert web.run("sudo -u _cserf systemctl stop web").returncode != 0
+        assert "Permission denied" in web.run("serf setup request-deploy web v1").stderr
 
 
-@pytest.mark.parametrize("version, status", [("v404", 1), ("'v1; reboot'", 2)])
-def test_a_version_that_is_missing_or_malformed_changes_nothing(site, version, status):
+def test_a_reboot_fails_no_request_and_keeps_the_version(site):
     with no_request_fails():
-        done = site.deploy(version)
-        assert done.returncode == 1 and f"Exit status {status} from 'web-1'" in done.stderr, done
+        for web in site.webs:
+            web.power_off()
+            web.boot()
+            site.wait_healthy()
+    for machine in site.machines:
+        machine.wait("sudo serf status | grep 'VERSIONS'")
+
+
+@pytest.mark.parametrize("command, reason", [
+    ("deploy web v404", "on web-1: sudo journalctl -eu serf-deploy@web"),
+    ("query -service=web -rolling deploy-web 'v1; reboot'", "invalid version"),
+    ("query -service=web -until-complete deploy-web v1", "not part of a rollout")])
+def test_a_version_that_is_missing_malformed_or_sent_to_all_at_once_changes_nothing(site, command, reason):
+    with no_request_fails():
+        done = site.lb.run(f"sudo serf {command} 2>&1")
+        assert done.returncode == 1 and reason in done.stdout, done
         site.wait_versions("v2", "v2")
         site.wait_healthy()
 
@@ -171,13 +103,25 @@ def test_restarting_each_agent_fails_no_request_and_fires_no_alert(site):
     assert "=> 0 @" in site.query('count(max_over_time(ALERTS{alertstate="firing"}[1h])) or vector(0)')
 
 
+def test_reloading_the_proxy_and_stopping_every_agent_fails_no_request(site):
+    with no_request_fails():
+        site.lb.must("sudo systemctl reload serf-proxy@web")
+        for machine in site.machines[::-1]:
+            machine.must("sudo systemctl stop serf")
+        site.lb.must("sudo systemctl restart serf-proxy-render@web")
+    with no_request_fails():
+        for machine in site.machines:
+            machine.must("sudo systemctl start serf")
+        site.wait_healthy()
+
+
 def test_an_application_has_access_after_each_restart_of_the_agent(site):
     site.webs[0].must("sudo systemctl restart serf")
     assert "web-1" in site.webs[0].must("sudo -u www-data serf members")
     site.wait_healthy()
 
 
-# Both pass the check that follows the reload.
+# Both pass the check that follows the restart.
 BAD_RELEASES = {
     "v3": """import time
 started = time.monotonic()
@@ -196,28 +140,28 @@ def application(environ, start_response):
 }
 
 
-@pytest.mark.parametrize("version, previous", [("v3", "v1"), ("v4", "v2")], ids=["broken by a reload", "crashes late"])
+@pytest.mark.parametrize("version, previous", [("v3", "v1"), ("v4", "v2")], ids=["fails late", "crashes late"])
 def test_a_bad_release_stops_at_one_instance_even_if_retried_and_can_be_rolled_back(site, version, previous):
     for web in site.webs:
-        web.must(f"sudo mkdir /srv/web/{version}")
-        web.write(f"/srv/web/{version}/app.py", BAD_RELEASES[version])
+        web.write(f"/srv/web/releases/{version}/app.py", BAD_RELEASES[version])
     for _ in range(2):
         done = site.deploy(version)
-        assert done.returncode == 1 and "Failed: web-1\nUntouched: web-2\n" in done.stderr, done
-        assert site.webs[1].must("readlink /srv/web/current").strip() != version
+        assert done.returncode == 1 and "Failed: web-1\nUntouched: web-2\n" in done.stdout, done
+        assert site.webs[1].must("readlink /srv/web/current").strip() != f"releases/{version}"
     done = site.deploy(previous)
-    assert done.returncode == 0 and "Done: web-1, web-2" in done.stderr, done
+    assert done.returncode == 0 and "Done: web-1, web-2" in done.stdout, done
     site.wait_versions(previous, previous)
     site.wait_healthy()
 
 
 def test_the_rolling_reboot_of_the_manual_fails_no_request(site):
     for web in site.webs:
-        web.write("/etc/systemd/system/reboot-soon.service", code_block("deploys.md", "sleep 5"))
-        web.write("/etc/polkit-1/rules.d/serf-reboot.rules", code_block("deploys.md", "addRule"))
-        web.write("/etc/serf/reboot.json", code_block("deploys.md", "query:reboot"))
+        web.must("sudo apt install -y polkitd")
+        web.write("/etc/systemd/system/reboot-soon.service", code_block("maintenance.md", "sleep 5"))
+        web.write("/etc/polkit-1/rules.d/serf-reboot.rules", code_block("maintenance.md", "addRule"))
+        web.write("/etc/serf/reboot.json", code_block("maintenance.md", "query:reboot"))
         web.must("sudo systemctl reload serf")
-    command = site.lb.command(code_block("deploys.md", "15m reboot").splitlines()[0].removeprefix("$ "))
+    command = site.lb.command(code_block("maintenance.md", "15m reboot").splitlines()[0].removeprefix("$ "))
     with no_request_fails(), subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as rollout:
         for web in site.webs:  # systemd-nspawn exits for a reboot, and expects to be started again.
             web.process.wait(timeout_after(30))
@@ -235,7 +179,7 @@ def test_the_deploy_keeps_an_operators_drain_and_the_last_healthy_instance(site,
         site.wait_serving("web-1")
         done = site.deploy()
         assert done.returncode == 1 and "Skipped web-2" in done.stdout and "web-1 is the last healthy" in done.stdout, done
-        assert "is in maintenance" in site.lb.must("sudo serf query -node=web-2 -until-complete -timeout=2m deploy v2")
+        site.webs[1].must("sudo -u _cserf SERF_ROLLOUT=1 serf setup handle-deploy web", "v2")
         site.wait_states("passing", "maint")
         site.webs[1].must(f"sudo serf maint -disable {scope}")
         site.wait_healthy()
@@ -275,7 +219,7 @@ def test_the_upgrade_steps_leave_no_process_with_the_old_binary(site):
     steps = code_block("upgrading.md", "try-restart").replace("install ./dist/", "install --reinstall -y ./")
     with no_request_fails():
         for machine in site.machines:
-            site.type(machine, steps.replace("backup", "serf-render") if machine is site.lb else steps)
+            site.type(machine, steps.replace("systemctl try-restart backup", "true") if machine is site.lb else steps)
             programs = machine.run("sudo sh -c 'readlink /proc/[0-9]*/exe'").stdout
             assert programs.count("/usr/bin/serf\n") >= 2 and "/usr/bin/serf (deleted)" not in programs, programs
             site.wait_healthy()
@@ -293,7 +237,11 @@ def test_the_key_rotation_of_the_manual_keeps_the_keys_out_of_the_journal(site):
 
 
 def test_an_outage_fires_the_alert_and_the_servers_return(site):
-    site.follow(OUTAGE)
+    for web in site.webs:
+        web.must("sudo systemctl stop web")
+    site.wait_alert('alertname="SerfServiceDown", service="web", alertstate="firing"')
+    for web in site.webs:
+        web.must("sudo systemctl start web")
     site.wait_healthy()
     wait_until(lambda: not site.query('ALERTS{service="web"}'), "the alert resolves")
 
@@ -308,11 +256,13 @@ def test_an_invalid_configuration_fails_the_reload_and_changes_nothing(site):
 
 
 def test_a_crashed_machine_leaves_the_load_balancer_and_returns_by_itself(site):
-    site.webs[1].power_off(graceful=False)
-    site.wait_serving("web-1")
-    assert site.lb.run("sudo serf status -all -check").returncode != 0
-    site.webs[1].boot()
-    site.wait_healthy()
+    with no_request_fails() as requests:
+        with requests.paused():
+            site.webs[1].power_off(graceful=False)
+        site.wait_serving("web-1")
+        assert site.lb.run("sudo serf status -all -check").returncode != 0
+        site.webs[1].boot()
+        site.wait_healthy()
 
 
 def test_a_dead_machine_can_be_pruned_as_the_manual_says_and_replaced_under_its_name(site):
@@ -336,8 +286,9 @@ def test_the_site_returns_after_all_machines_were_shut_down(site):
 def test_what_does_not_return_from_a_patch_night_stays_an_outage(site):
     """web-2 stays off, and web-1 comes back without its service's file and its job. No agent remembers either."""
     web = site.webs[0]
-    wait_until(lambda: "=> 6 @" in site.query("sum(serf_service_healthy_instances)"), "Prometheus has three healthy views")
-    web.must("sudo mv /etc/serf/web.json /root && sudo systemctl disable backup")
+    wait_until(lambda: "=> 6 @" in site.query('sum(serf_service_healthy_instances{service="web"})'),
+               "Prometheus has three healthy views")
+    web.must("sudo mv /etc/serf/service-web.json /root && sudo systemctl disable backup")
     for machine in site.machines:
         machine.power_off()
     site.lb.boot()
@@ -345,7 +296,7 @@ def test_what_does_not_return_from_a_patch_night_stays_an_outage(site):
     site.wait_alert('alertname="SerfServiceDown", service="web", alertstate="firing"')
     site.wait_alert('alertname="SerfJobFailing", name="backup"')
     assert site.lb.run("sudo serf status -all -check").returncode == 2
-    web.must("sudo mv /root/web.json /etc/serf && sudo systemctl reload serf && sudo systemctl enable --now backup")
+    web.must("sudo mv /root/service-web.json /etc/serf && sudo systemctl reload serf && sudo systemctl enable --now backup")
 
     def is_a_warning():
         done = site.lb.run("sudo serf status -check")

@@ -1,0 +1,365 @@
+"""`serf setup` on Debian machines under systemd: the usual mistakes, repetitions, removals, and the ways in which a cluster
+has to form again. Each test starts with the package freshly installed."""
+
+import contextlib
+import json
+import os
+import pty
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from agents import REPOSITORY, timeout_after, wait_until
+from machine import booted
+from manual import code_block
+from walkthrough import ADDRESSES, EXAMPLES, Site, passage
+
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
+
+SERVICE = "service -deploy=/srv/web/release web http://127.0.0.1:8000/"
+KEYRING = "/var/lib/serf/keyring.json"
+FILES = f"""sudo find /etc/serf /etc/systemd/system /var/lib/serf-* {KEYRING} ! -type d -printf '%p %u:%g %m %l ' \\
+    -exec cksum {{}} ';' 2>/dev/null | sort"""
+UNITS = "systemctl list-units --state=active,activating --plain --no-legend 'serf*' | awk '{print $1}'"
+STARTS = "sudo journalctl --sync; sudo journalctl --output=cat _PID=1 | grep -E '^(Start|Stop|Reload).*serf'"
+
+
+def on_each(machines, function):
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(function, machines))
+
+
+@pytest.fixture(scope="module")
+def machines(tmp_path_factory, private_network):
+    with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
+        on_each(machines, lambda machine: machine.must("sudo apt install -y busybox-static nftables"))
+        machines[0].must("sudo apt install -y haproxy")
+        yield machines
+
+
+@pytest.fixture
+def site(machines):
+    def reset(machine):
+        if not machine.init:
+            machine.boot()
+        machine.must("""sudo sh -ec 'dpkg --purge cserf; rm -rf /etc/serf /srv/* /etc/systemd/system/serf*; nft flush ruleset
+            systemctl stop "app*"; systemctl reset-failed; apt install -y ./cserf_*.deb
+            install -D /bin/echo /srv/web/release; echo v1 >/srv/web/index.html'""")
+    on_each(machines, reset)
+    return Site(machines)
+
+
+def set_up(machine, arguments, token=""):
+    return machine.must(f"sudo serf setup {arguments}", token)
+
+
+def token_in(printed):
+    return re.search(r"serf-token-\S+", printed)[0]
+
+
+def form_cluster(first, *others):
+    token = token_in(set_up(first, "cluster"))
+    on_each(others, lambda machine: set_up(machine, "join", token))
+    return token
+
+
+def start_application(machine, listen="8000"):
+    machine.must(f"sudo systemd-run --unit=app{listen[-4:]} busybox httpd -f -p {listen} -h /srv/web")
+    machine.wait(f"curl -f http://127.0.0.1:{listen[-4:]}/")
+
+
+@contextlib.contextmanager
+def unchanged(machine, restarts=False):
+    script = f"{FILES}; {UNITS}; {'' if restarts else STARTS}"
+    before = machine.must(script)
+    yield
+    assert machine.must(script) == before
+
+
+def refusal(machine, arguments, token="", undone=False):
+    with unchanged(machine, restarts=undone):
+        done = machine.run(f"sudo serf setup {arguments}", token)
+        assert done.returncode == 1 and ("All changes have been undone" in done.stderr) == undone, done
+    return done.stderr
+
+
+def block(machine, rule):
+    machine.must(f"sudo nft 'flush ruleset; table inet test {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'")
+
+
+def test_a_join_that_cannot_work_says_why_and_changes_neither_machine(site):
+    first, second, third = site.machines
+    token = form_cluster(first)
+    assert "expected a token" in refusal(second, "join")
+    assert "truncated" in refusal(second, "join", token[:-3])
+    assert "own address" in refusal(first, "join", token)
+    assert "not an address of this machine" in refusal(second, "join -bind=10.0.0.9", token)
+    for rule, reason in (("tcp dport 7946 reject with tcp reset", "TCP port is closed"), ("tcp dport 7946 drop", "no answer"),
+                         ("udp dport 7946 drop", "UDP port is closed")):
+        block(first, rule)
+        assert reason in refusal(second, "join", token)
+    block(first, "accept")
+    second.must("sudo ip route add unreachable 10.0.0.1")
+    printed = refusal(second, "join", token)
+    second.must("sudo ip route delete unreachable 10.0.0.1")
+    assert "no route" in printed
+    second.write("/etc/serf/name.json", '{"node_name": "lb-1"}')
+    assert "duplicate name" in refusal(second, "join", token)
+    assert len(first.must("sudo serf members").splitlines()) == 1
+    first.must("sudo serf status -check")
+
+    form_cluster(third)
+    third.must(refusal(third, "join", token).splitlines()[-1])
+    assert "cluster of 2 members" in set_up(third, "join", f" {token} \r\n")
+
+
+def test_the_token_follows_a_key_rotation_and_appears_neither_on_the_terminal_nor_in_the_journal(site):
+    first, second, third = site.machines
+    old = form_cluster(first, second)
+    first.must("sudo sh -e", "\n".join(re.findall(r"(?m)^# (.*)", code_block("encryption.md", "keys -install"))))
+    assert "wrong key" in refusal(third, "join", old)
+    token = set_up(second, "token")
+    keyboard, terminal = pty.openpty()
+    with subprocess.Popen(third.command("serf setup join", "root"), stdin=terminal, stderr=terminal) as join:
+        assert b"Paste the token" in os.read(keyboard, 1000)
+        os.write(keyboard, token.encode())
+        assert join.wait() == 0
+    os.write(keyboard, b"echoed")
+    screen = b""
+    while not screen.endswith(b"echoed"):
+        screen += os.read(keyboard, 1000)
+    os.close(keyboard)
+    os.close(terminal)
+    assert screen == b"\r\nechoed"
+    assert not any("serf-token-" in machine.must("sudo journalctl") for machine in site.machines)
+
+
+def test_a_second_network_is_offered_and_joining_machines_follow_the_choice(site):
+    first, second, _ = site.machines
+    with contextlib.ExitStack() as cleanup:
+        for number, machine in enumerate((first, second), 1):
+            machine.must(f"sudo ip address add 192.168.7.{number}/25 dev host0")
+            cleanup.callback(machine.must, f"sudo ip address delete 192.168.7.{number}/25 dev host0")
+        assert "-bind=192.168.7.1" in set_up(first, "cluster")
+        assert "172.16.0.0/12" in refusal(first, "cluster -bind=172.16.0.0/12")
+        assert "web-1 is at 192.168.7.2:7946" in set_up(second, "join", set_up(first, "cluster -bind=192.168.7.0/25"))
+
+
+def test_the_cluster_forms_again_without_the_first_machine_in_either_order(site):
+    form_cluster(*site.machines)
+    site.lb.power_off(graceful=False)
+    for order in (site.webs, site.webs[::-1]):
+        for machine in order:
+            machine.power_off()
+        for machine in site.webs:
+            machine.boot()
+        site.webs[0].must("sudo serf wait -alive=2")
+
+
+def test_repeating_a_command_changes_and_restarts_nothing(site):
+    token = form_cluster(*site.machines)
+    start_application(site.lb)
+    for command in (SERVICE, "proxy web"):
+        set_up(site.lb, command)
+    with unchanged(site.lb), unchanged(site.webs[0]):
+        printed = [set_up(site.lb, command) for command in ("cluster", SERVICE, "proxy web", "service -remove other")]
+        printed += [set_up(site.webs[0], command, token) for command in ("join", "cluster")]
+    assert not re.search("Wrote|Removed|Enabled", "".join(printed))
+
+
+def test_files_of_the_user_are_never_replaced(site):
+    machine = site.lb
+    assert "serf setup cluster" in refusal(machine, SERVICE)
+    machine.must("""sudo sed -i '1a "tags": {"a": "b"},' /etc/serf/serf.json""")
+    assert "/etc/serf/serf.json sets bind" in refusal(machine, "cluster")
+    machine.must("sudo sed -i /bind/d /etc/serf/serf.json")
+    form_cluster(machine)
+    assert "a=b" in machine.must("sudo serf members")
+    machine.write("/etc/serf/service-api.json", '{"services": {"DB": 5432}, "event_handlers": ["query:deploy-x=true"]}')
+    assert "was not written by serf setup" in refusal(machine, "service api 3000")
+    assert "was not written by serf setup" in refusal(machine, "service -remove api")
+    assert "another file declares" in refusal(machine, "service db 5432")
+    assert "another file has a handler" in refusal(machine, "service -deploy=/srv/web/release x 1")
+    assert "not healthy" in set_up(machine, SERVICE)
+    machine.must("sudo sed -i s/8000/8001/ /etc/serf/service-web.json")
+    with unchanged(machine):
+        assert "Kept /etc/serf/service-web.json" in set_up(machine, SERVICE)
+    for command in (SERVICE + "health", "service -remove web"):
+        assert "has been edited" in refusal(machine, command)
+
+
+def test_a_link_that_the_agent_has_planted_is_not_followed(site):
+    machine = site.lb
+    machine.must(f"sudo -u _cserf ln -s /srv/secret {KEYRING}")
+    assert "not a regular file" in refusal(machine, "cluster")
+    machine.must(f"test ! -e /srv/secret && sudo rm {KEYRING}")
+    form_cluster(machine)
+    machine.must(f"sudo mv {KEYRING} /srv/secret && sudo -u _cserf ln -s /srv/secret {KEYRING}")
+    assert "not a regular file" in refusal(machine, "token")
+
+
+def test_a_step_that_fails_or_is_interrupted_leaves_the_previous_setup(site):
+    machine = site.lb
+    start_application(machine, "7374")
+    assert "address already in use" in refusal(machine, "cluster", undone=True)
+    machine.must("serf members && sudo systemctl stop app7374")
+    form_cluster(machine)
+    start_application(machine, "127.0.0.1:8000")
+    assert "accepts no TCP connection there" in set_up(machine, SERVICE)
+    assert "would reject" in refusal(machine, "service api htp://127.0.0.1:3000/")
+    assert "other than root" in refusal(machine, "service -deploy=.profile api 3000")
+    assert "HTTP 404" in refusal(machine, SERVICE + "helth", undone=True)
+    for command, step in (("service -remove web", "Draining"), ("service -deploy=/srv/web/release api 'sleep 9'", "Enabled")):
+        machine.must("sudo serf wait -service=web")
+        with unchanged(machine, restarts=True), subprocess.Popen(
+                machine.command(f"echo $$; exec serf setup {command}", "root"), stdout=subprocess.PIPE, text=True) as process:
+            pid = int(process.stdout.readline())
+            assert any(step in line for line in process.stdout)
+            machine.must(f"sudo kill -INT {pid}")
+            assert process.wait() == 1
+    machine.wait("sudo serf status -check && test $(sudo serf services | wc -l) = 1")
+
+
+def test_removing_undoes_a_service_and_purging_undoes_everything(site):
+    machine = site.lb
+    machine.must("sudo apt purge -y cserf")
+    with unchanged(machine, restarts=True):
+        machine.must("sudo apt install -y ./cserf_*.deb")
+        assert machine.must(UNITS) == "serf.service\n"
+        form_cluster(machine)
+        start_application(machine)
+        with unchanged(machine, restarts=True):
+            for command in (SERVICE, "proxy web", "proxy -remove web", "service -remove web"):
+                set_up(machine, command)
+        assert re.search("(?s)Service web is in maintenance.*Reloading.*Service web is no longer in", machine.journal())
+        assert "web is healthy" in set_up(machine, SERVICE)
+        set_up(machine, "proxy web")
+        machine.must("sudo apt purge -y cserf")
+    machine.must("! curl http://127.0.0.1/ && ! ls -d /var/lib/serf* && ! ls -d /etc/serf && ! id _cserf")
+
+
+def test_a_shutdown_drains_before_any_service_stops_and_nothing_else_drains(site):
+    machine = site.lb
+    form_cluster(machine)
+    set_up(machine, "service web 8000")
+    machine.must("sudo systemctl restart serf-drain")
+    assert "Nothing is in maintenance" in machine.must("sudo serf maint")
+    machine.must("sudo systemd-run -p After=multi-user.target -p 'ExecStop=sh -c \"serf maint >/srv/seen\"' sleep infinity")
+    machine.power_off()
+    machine.boot()
+    assert "This machine is in maintenance" in machine.must("cat /srv/seen")
+    machine.must("sudo serf wait -service=web && systemctl is-active serf-drain")
+    assert not re.search("ordering cycle|Dependency Before", machine.must("sudo journalctl _PID=1"))
+
+
+def test_setup_can_run_in_a_unit_as_under_cloud_init(site):
+    site.lb.must("sudo systemd-run --wait -p Type=oneshot sh -ec 'serf setup cluster >/dev/null; serf setup service web 8000'")
+    site.lb.must("systemctl is-active serf-drain")
+
+
+def make_certificate(machine):
+    subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost "
+                   "-keyout key -out cert && umask 077 && cat cert key >web.pem",
+                   shell=True, cwd=machine.root / "srv", capture_output=True, check=True)
+
+
+def test_proxies_run_beside_each_other_and_an_existing_haproxy(site):
+    lb, web, _ = site.machines
+    form_cluster(lb, web)
+    assert "haproxy is not installed" in refusal(web, "proxy web")
+    existing = "cksum /etc/haproxy/haproxy.cfg; systemctl show -p InvocationID haproxy"
+    before = lb.must(existing)
+    assert "Warning" in set_up(lb, "proxy web")
+    assert "address already in use" in refusal(lb, "proxy api")
+    assert "10.0.0.9" in refusal(lb, "proxy -listen=10.0.0.9:80 web")
+    start_application(web)
+    for command in (SERVICE, "service db tcp://127.0.0.1:8000"):
+        set_up(web, command)
+    set_up(lb, "proxy -tcp -listen=5432 db")
+    lb.wait("curl -f http://10.0.0.1/ && curl -f http://127.0.0.1:5432/ && ! curl http://10.0.0.1:5432/")
+    lb.wait("sudo journalctl -u serf-proxy@web | grep 'GET / '")
+    assert lb.must("ps -o user= --ppid $(systemctl show --value -p MainPID serf-proxy@web) | uniq") == "haproxy\n"
+
+    make_certificate(lb)
+    assert "private key" in refusal(lb, "proxy -cert=/srv/cert web")
+    set_up(lb, "proxy -cert=/srv/web.pem web")
+    lb.must("curl -f --cacert /srv/cert https://localhost/ && ! curl http://localhost/")
+    make_certificate(lb)
+    lb.must("! curl --cacert /srv/cert https://localhost/ && sudo systemctl reload serf-proxy@web")
+    lb.wait("curl -f --cacert /srv/cert https://localhost/")
+    assert lb.must(existing) == before
+
+
+def test_every_member_notices_a_proxy_that_is_down_or_no_longer_updated(site):
+    lb, web, _ = site.machines
+    form_cluster(lb, web)
+    make_certificate(lb)
+    set_up(lb, "proxy -cert=/srv/web.pem web")
+    for fault, reason, repair in (
+            ("systemctl stop serf-proxy@web", "HAProxy is down", "systemctl start serf-proxy@web"),
+            ("systemctl stop serf-proxy-render@web", "is not running", "systemctl start serf-proxy-render@web"),
+            ("systemctl kill -s STOP serf-proxy-render@web; touch -d -3min /run/serf-proxy-render/web/status", "is stuck",
+             "systemctl kill -s CONT serf-proxy-render@web"),
+            ("mv /srv/web.pem /srv/gone; serf setup service web 8000", "were refused", "mv /srv/gone /srv/web.pem")):
+        lb.must("sudo sh -e", fault)
+        lb.wait(f"sudo serf status | grep '{reason}'", timeout_after(20))
+        web.wait("! sudo serf status -check && sudo serf status | grep 'web-proxy is failing'")
+        lb.must(f"sudo {repair}")
+        web.wait("sudo serf status -check", timeout_after(80))
+
+
+def test_the_files_in_the_manual_work_and_are_those_that_setup_writes(site):
+    machine = site.lb
+    start_application(machine)
+    machine.must(f"sudo install -o _cserf -m 600 /dev/stdin {KEYRING}", json.dumps(machine.must("serf keygen").split()))
+    site.follow(passage("setup.md", "For a member"), [machine])
+    set_up(site.webs[0], "join", set_up(machine, "token"))
+    text = passage("setup.md", "For a service") + passage("setup.md", "For a proxy")
+    site.follow(text, [machine])
+    machine.must("sudo serf wait -service=web && sudo serf deploy -min-healthy=0 -settle=1s web v2")
+    machine.wait("curl -f http://10.0.0.1/ && sudo serf status -check && systemctl is-active serf-drain")
+
+    def contents(machine, path):
+        return (json.loads if path.endswith(".json") else str)(machine.must(f"sudo cat {path}"))
+    shown = {path: contents(machine, path) for path in re.findall(r"`(/\S+)`:\n", text)}
+    machine.must(f"sudo systemctl stop serf-proxy@web && sudo rm {' '.join(shown)}")
+    written = re.findall(r"Wrote (\S+)", set_up(machine, SERVICE) + set_up(machine, "proxy web"))
+    assert {path: contents(machine, path) for path in written} == shown
+    by_hand, by_setup = (contents(each, "/etc/serf/cluster.json") | {"bind": 0, "retry_join": 0} for each in site.machines[:2])
+    assert by_hand == by_setup
+
+
+def test_the_example_for_podman_replaces_a_container_that_outlives_the_script(site):
+    machine = site.webs[1]
+    machine.must(f"sudo apt install -y podman runc && sudo install {EXAMPLES}/podman /srv/web/release")
+    # The machine is itself a container, and has no registry to pull from.
+    machine.write("/etc/containers/storage.conf", '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n')
+    machine.write("/etc/containers/containers.conf",
+                  '[containers]\nkeyring=false\ndefault_ulimits=["nofile=1024:1024", "nproc=4096:4096"]\ncgroups="disabled"\n')
+    for tag in ("v1", "2.0_7"):
+        machine.must(f"""echo {tag} >index.html && tar -c index.html -C /bin busybox | sudo podman import \\
+            --change 'CMD ["/busybox", "httpd", "-f", "-p", "8000"]' --change 'STOPSIGNAL 9' - registry.example/team/web:{tag}""")
+    form_cluster(machine)
+    set_up(machine, SERVICE)
+    for version, status, served in (("v1", 0, "v1"), ("2.0+7", 0, "2.0_7"), ("v404", 1, "2.0_7")):
+        done = machine.run(f"sudo serf deploy -min-healthy=0 -settle=3s web {version}")
+        assert done.returncode == status, (done, machine.journal())
+        wait_until(lambda: machine.run("systemctl is-active serf-deploy@web").stdout in ("inactive\n", "failed\n"), "the unit stops")
+        assert machine.must("curl -s http://127.0.0.1:8000/") == f"{served}\n"
+    machine.must("sudo podman rm --force web")
+
+
+def test_setup_works_right_after_make_install(site):
+    machine = site.lb
+    machine.must("sudo apt purge -y cserf")
+    subprocess.run([REPOSITORY / "tools/install-built"], check=True,
+                   env={**os.environ, "DESTDIR": str(machine.root), "PREFIX": "", "SYSCONFDIR": ""})
+    assert "Created the user _cserf" in set_up(machine, "cluster")
+    start_application(machine)
+    for command in (SERVICE, "proxy web"):
+        set_up(machine, command)
+    machine.must("curl -f http://10.0.0.1/ && sudo serf deploy -min-healthy=0 -settle=1s web v2")
+    assert machine.must("systemctl show --value -p NoNewPrivileges serf") == "yes\n"
+    machine.must("sudo sh -c 'systemctl stop \"serf*\"; find /usr/local /etc/systemd /var/lib -name \"*serf*\" -prune -exec rm -r {} +'")
