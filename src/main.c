@@ -36,13 +36,13 @@ static const struct command command_agent = {"agent", "Runs a Serf agent", agent
 
 /* Sorted by name, which is the order of the help text. */
 static const struct command *const commands[] = {
-    &command_agent,      &command_event,  &command_force_leave,  &command_health,
-    &command_history,    &command_info,   &command_join,         &command_keygen,
-    &command_keys,       &command_leave,  &command_maint,        &command_members,
-    &command_monitor,    &command_query,  &command_reachability, &command_render,
-    &command_rotate_key, &command_rtt,    &command_run,          &command_services,
-    &command_setup,      &command_status, &command_tags,         &command_version,
-    &command_wait,       &command_watch,
+    &command_agent,    &command_deploy,     &command_event,  &command_force_leave,
+    &command_health,   &command_history,    &command_info,   &command_join,
+    &command_keygen,   &command_keys,       &command_leave,  &command_maint,
+    &command_members,  &command_monitor,    &command_query,  &command_reachability,
+    &command_render,   &command_rotate_key, &command_rtt,    &command_run,
+    &command_services, &command_setup,      &command_status, &command_tags,
+    &command_version,  &command_wait,       &command_watch,
 };
 
 int main(int argc, char **argv)

@@ -97,7 +97,7 @@ _serf()
         [[ ${COMPREPLY[0]} == *= ]] && compopt -o nospace 2>/dev/null
     elif [[ $command == force-leave || $command == rtt ]]; then
         _serf_members "$program" "$current"
-    elif [[ $command == services ]]; then
+    elif [[ $command == deploy || $command == services ]]; then
         _serf_value "$program" "$command" -service "$current"
     fi
     return 0

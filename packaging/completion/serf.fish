@@ -93,7 +93,7 @@ function __serf_arguments
         string join \n -- $options
     else if contains -- $command force-leave rtt
         __serf_members
-    else if test $command = services
+    else if contains -- $command deploy services
         __serf_services
     end
 end

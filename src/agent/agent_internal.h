@@ -54,6 +54,7 @@ struct agent {
     struct checks *checks;
     struct listener_audit listener_audit;
     struct maintenance maintenance;
+    struct deployed_versions versions;
     struct service_turns *turns; /* a list */
 
     /* The consumers of its events and state. */
@@ -90,8 +91,8 @@ void agent_watch_addresses(struct agent *agent);
 
 /* --- agent_services.c --- */
 
-/* Creates the checks and loads the maintenance state. This precedes the node, so that its very
- * first announcement has their tags. */
+/* Creates the checks and loads the maintenance state and the versions. This precedes the node, so
+ * that its very first announcement has their tags. */
 bool agent_load_services(struct agent *agent, struct buffer *error);
 
 /* Creates the checks of a configuration. `context` is the agent. Returns NULL with the reason in
@@ -112,6 +113,8 @@ void agent_write_services_report(const struct agent *agent, struct buffer *out);
 
 /* Handles an EFFECT_QUERY that has a `turn`. */
 void agent_handle_turn(struct agent *agent, const struct effect *query);
+/* Takes the exit status of the scripts that have handled a query, which may be that of a turn. */
+void agent_scripts_ended(struct agent *agent, uint32_t query, uint8_t status);
 void agent_free_turns(struct agent *agent);
 
 /* --- agent_stats.c: callbacks whose context is the agent --- */

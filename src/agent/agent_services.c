@@ -70,11 +70,13 @@ bool agent_load_services(struct agent *agent, struct buffer *error)
                                                 .checks = &agent->checks,
                                                 .context = agent,
                                                 .addresses = current_addresses};
-    if (!listener_audit_init(&agent->listener_audit, &audit))
+    if (!listener_audit_init(&agent->listener_audit, &audit) ||
+        !deployed_versions_init(&agent->versions, agent->loop, agent->log, &agent->config))
         return buffer_refuse(error, "out of memory");
     agent->checks = agent_new_checks(agent, &agent->config, error);
     agent->tags.checks = agent->checks;
     agent->tags.maintenance = &agent->maintenance;
+    agent->tags.versions = &agent->versions;
     return agent->checks && maintenance_init(&agent->maintenance, &config, &agent->config, error);
 }
 

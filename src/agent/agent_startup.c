@@ -162,6 +162,7 @@ static bool respond_to_query(void *context, uint32_t query, struct span payload,
 static void report_query_status(void *context, uint32_t query, uint8_t status, struct span output)
 {
     struct agent *agent = context;
+    agent_scripts_ended(agent, query, status);
     serf_report_status(node_core(agent->node), loop_now(), query, status, output);
 }
 

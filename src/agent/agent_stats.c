@@ -110,6 +110,7 @@ static struct unsaved_files unsaved_files(const struct agent *agent)
         [STATE_FILE_TAGS] = state_file_problem(agent->tags.file),
         [STATE_FILE_SNAPSHOT] = node_snapshot_problem(agent->node),
         [STATE_FILE_MAINTENANCE] = state_file_problem(agent->maintenance.file),
+        [STATE_FILE_VERSIONS] = state_file_problem(agent->versions.file),
     }};
 }
 

@@ -1,5 +1,8 @@
 /* The agent's side of a rollout (rollout.h): starts turns, and reports on them and on the health of
- * the instance. turn_record.h has the rules that keep rollouts apart. */
+ * the instance. turn_record.h has the rules that keep rollouts apart.
+ *
+ * A deploy removes the instance's version from the disk before the handlers start, and records the
+ * new one when they have succeeded. Whatever interrupts them, the instance then claims neither. */
 #include "agent_internal.h"
 
 #include "api_server.h"
@@ -16,9 +19,18 @@
 
 enum { REASON_BUFFER_SIZE = 8192 }; /* for the whole text, which is then shortened */
 
+#define CLIENT_POLL_INTERVAL_NS (200 * NANOSECONDS_PER_MS)
+
+struct contender {
+    uint64_t rollout;
+    char member[TURN_RIVAL_SIZE_MAX + 1];
+    bool has_noticed; /* it has polled since it was displaced, so it had not ended */
+};
+
 /* There is one for each local service that a rollout has polled, so peers cannot add to them. */
 struct service_turns {
     struct service_turns *next;
+    struct agent *agent;
     char service[SERVICE_NAME_SIZE_MAX + 1];
     struct turn_record record;
     uint64_t machine;
@@ -27,6 +39,13 @@ struct service_turns {
     uint32_t query;              /* of the last turn, or 0 */
     struct handler_event *event; /* reference held, if scripts decide that turn */
     bool is_named_by_client;     /* unlike `serf monitor`, such a client is at work on it */
+    struct contender highest, displaced; /* the rollout with the highest rank, and the one before */
+
+    /* For a deploy. */
+    char version[RELEASE_VERSION_SIZE_MAX + 1]; /* that the last turn is installing, or empty */
+    struct effect postponed;       /* its query, while the old version is being removed from disk */
+    struct buffer postponed_texts; /* what that points into; otherwise empty */
+    struct loop_timer client_timer; /* notices a client's response, even if the rollout has died */
 };
 
 /* Returns part of the ID that the kernel draws at each boot, or 0. */
@@ -45,6 +64,50 @@ static bool find_instance(const struct agent *agent, struct span name, struct se
     return member_health_find_service(&health, name, instance);
 }
 
+static bool publishes_version(const struct agent *agent, const struct service *instance)
+{
+    struct member_view self;
+    serf_local_member(node_serf(agent->node), &self);
+    return version_of_view(&self, instance).size > 0;
+}
+
+static void set_version(struct service_turns *turns, const char *version, node_done *saved)
+{
+    struct agent *agent = turns->agent;
+    struct service instance;
+    if (!find_instance(agent, span_text(turns->service), &instance))
+        instance.name = span_text(turns->service);
+    deployed_versions_set(&agent->versions, instance.name, span_text(version), saved, turns);
+    agent_tags_refresh(&agent->tags);
+}
+
+static void finish_deploy(struct service_turns *turns, bool has_succeeded)
+{
+    if (*turns->version && has_succeeded)
+        set_version(turns, turns->version, NULL);
+    *turns->version = '\0';
+}
+
+void agent_scripts_ended(struct agent *agent, uint32_t query, uint8_t status)
+{
+    for (struct service_turns *turns = agent->turns; turns; turns = turns->next)
+        if (turns->event && turns->query == query)
+            finish_deploy(turns, status == 0);
+}
+
+/* A query that is no longer unanswered has either had a response, or has expired. */
+static void follow_client(void *context)
+{
+    struct service_turns *turns = context;
+    const struct serf *serf = node_serf(turns->agent->node);
+    if (!*turns->version || turns->event)
+        return;
+    if (serf_is_unanswered(serf, turns->query))
+        loop_timer_set(&turns->client_timer, loop_now() + CLIENT_POLL_INTERVAL_NS);
+    else
+        finish_deploy(turns, serf_query_deadline(serf, turns->query) != 0);
+}
+
 /* Returns NULL if this member has never had the service, or memory runs out. */
 static struct service_turns *find_turns(struct agent *agent, struct span service)
 {
@@ -57,7 +120,12 @@ static struct service_turns *find_turns(struct agent *agent, struct span service
         getrandom(&id, sizeof id, 0) != sizeof id || !(turns = malloc(sizeof *turns)))
         return turns;
     *turns = (struct service_turns){
-        .next = agent->turns, .record.agent = id | 1, .machine = read_boot_id()};
+        .next = agent->turns, .agent = agent, .record.agent = id | 1, .machine = read_boot_id()};
+    if (!loop_timer_init(&turns->client_timer, agent->loop, follow_client, turns)) {
+        free(turns);
+        return NULL;
+    }
+    buffer_init(&turns->postponed_texts, HANDLER_INPUT_SIZE_MAX);
     snprintf(turns->service, sizeof turns->service, "%.*s", SPAN_PRINT(service));
     agent->turns = turns;
     return turns;
@@ -70,6 +138,8 @@ void agent_free_turns(struct agent *agent)
         agent->turns = turns->next;
         if (turns->event)
             handler_event_release(turns->event);
+        loop_timer_fini(&turns->client_timer);
+        buffer_fini(&turns->postponed_texts);
         free(turns);
     }
 }
@@ -78,7 +148,8 @@ void agent_free_turns(struct agent *agent)
 static bool is_running(const struct agent *agent, const struct service_turns *turns)
 {
     const struct serf *serf = node_serf(agent->node);
-    if (maintenance_is_in_turn(&agent->maintenance, span_text(turns->service)))
+    if (turns->postponed_texts.size > 0 ||
+        maintenance_is_in_turn(&agent->maintenance, span_text(turns->service)))
         return true;
     if (turns->event)
         return handler_event_is_undecided(turns->event);
@@ -91,7 +162,9 @@ static void report_health(struct agent *agent, const char *service, struct turn_
 {
     const struct check_evidence evidence = checks_watch(agent->checks, service, report->trial != 0);
     struct service instance;
-    if (!find_instance(agent, span_text(service), &instance))
+    if (find_instance(agent, span_text(service), &instance))
+        report->versioned = publishes_version(agent, &instance);
+    else
         instance.state = HEALTH_MAINTENANCE;
     /* The tags can lag behind the checks, and can also be set by hand. */
     report->state = (uint8_t)(instance.state > evidence.state ? instance.state : evidence.state);
@@ -110,9 +183,27 @@ static bool send_report(struct agent *agent, uint32_t query, const struct turn_r
                                             buffer_span(&response), IGNORED_ERROR);
 }
 
-static void answer_poll(struct agent *agent, struct service_turns *turns,
-                        const struct turn_request *request, uint32_t query)
+/* Returns the `rival` for the report. Call it before the record has seen the poll. */
+static struct span track_rivals(struct service_turns *turns, const struct turn_request *request,
+                                struct span source)
 {
+    struct contender *highest = &turns->highest, *displaced = &turns->displaced;
+    if (request->rank > turns->record.rank && request->rollout != highest->rollout) {
+        *displaced = *highest;
+        highest->rollout = request->rollout;
+        source = utf8_prefix(source, TURN_RIVAL_SIZE_MAX);
+        snprintf(highest->member, sizeof highest->member, "%.*s", SPAN_PRINT(source));
+    }
+    displaced->has_noticed |= request->rollout == displaced->rollout && request->rank != 0;
+    if (request->rollout != highest->rollout)
+        return span_text(highest->member);
+    return displaced->has_noticed ? span_text(displaced->member) : SPAN_EMPTY;
+}
+
+static void answer_poll(struct agent *agent, struct service_turns *turns,
+                        const struct turn_request *request, uint32_t query, struct span source)
+{
+    struct span rival = track_rivals(turns, request, source);
     const struct turn_record *record = &turns->record;
     BUFFER(reason, REASON_BUFFER_SIZE);
     if (record->trial == 0)
@@ -124,6 +215,7 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
                                  .rank = record->rank,
                                  .owner = record->owner,
                                  .trial = record->trial,
+                                 .rival = rival,
                                  .running = is_running(agent, turns),
                                  .unhandled = record->owner != 0 && turns->query == 0};
     report_health(agent, turns->service, &report);
@@ -136,33 +228,94 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
     report.reason = utf8_prefix(buffer_span(&reason), TURN_REASON_SIZE_MAX);
     if (request->repeat && request->rollout == record->owner)
         serf_repeat_answer(node_core(agent->node), loop_now(), turns->query);
-    if (!send_report(agent, query, &report) && report.reason.size > 0) {
-        report.reason = SPAN_EMPTY; /* query_response_size_limit may leave no space for it. */
+    if (!send_report(agent, query, &report)) { /* query_response_size_limit may be too low. */
+        report.reason = report.rival = SPAN_EMPTY;
+        report.versioned = false;
         send_report(agent, query, &report);
     }
 }
 
 /* --- turns --- */
 
+static enum event_interest interest_of_clients(const struct agent *agent,
+                                               const struct event_key *key)
+{
+    return event_interest_max(rpc_server_interest(agent->rpc, key),
+                              api_server_interest(agent->api, key->name));
+}
+
 /* The turn is decided by the scripts, unless a client of the agent has selected the query more
  * specifically. The others still see the query, but with an ID that cannot be answered. */
-static void start_turn(struct agent *agent, struct service_turns *turns, const struct effect *query)
+static void run_handlers(struct agent *agent, struct service_turns *turns,
+                         const struct effect *query)
 {
     const struct event_key key = event_key_of(query);
     enum event_interest scripts = event_handlers_interest(agent->handlers, &key);
-    enum event_interest clients = event_interest_max(rpc_server_interest(agent->rpc, &key),
-                                                     api_server_interest(agent->api, key.name));
+    enum event_interest clients = interest_of_clients(agent, &key);
     bool is_for_clients = clients > scripts;
     struct effect unanswerable = *query;
     unanswerable.query.query = 0;
-    if (turns->event)
-        handler_event_release(turns->event);
     api_server_send(agent->api, is_for_clients ? query : &unanswerable);
     agent_publish_event(agent, is_for_clients ? query : &unanswerable);
     turns->event = event_handlers_enqueue_turn(agent->handlers, query,
                                                is_for_clients ? INTEREST_NONE : scripts);
     turns->query = is_for_clients || turns->event ? query->query.query : 0;
     turns->is_named_by_client = clients == INTEREST_BY_NAME;
+    if (event_interest_max(scripts, clients) != INTEREST_BY_NAME)
+        finish_deploy(turns, false); /* The handler has gone while the turn was postponed. */
+    follow_client(turns);
+}
+
+/* A full disk must not prevent a deploy, so the outcome makes no difference. */
+static void on_version_removed(void *context, bool saved, uint32_t count, struct span error)
+{
+    struct service_turns *turns = context;
+    (void)saved, (void)count, (void)error;
+    run_handlers(turns->agent, turns, &turns->postponed);
+    buffer_reset(&turns->postponed_texts);
+}
+
+static void remove_version_and_run(struct service_turns *turns, const struct effect *query)
+{
+    struct effect *copy = &turns->postponed;
+    struct buffer *texts = &turns->postponed_texts;
+    if (!buffer_append_span(texts, query->query.name) ||
+        !buffer_append_span(texts, query->query.source) ||
+        !buffer_append_span(texts, query->query.payload)) {
+        buffer_reset(texts);
+        return;
+    }
+    *copy = *query;
+    copy->query.name.data = texts->data;
+    copy->query.source.data = copy->query.name.data + copy->query.name.size;
+    copy->query.payload.data = copy->query.source.data + copy->query.source.size;
+    copy->query.turn = SPAN_EMPTY;
+    turns->query = query->query.query;
+    set_version(turns, "", on_version_removed);
+}
+
+/* `serf query -rolling deploy-web` replaces the release too, but its payload may be a secret. A
+ * deploy needs a handler that names the query, or one that merely logs events would pass for it. */
+static void start_turn(struct agent *agent, struct service_turns *turns, const struct effect *query,
+                       bool is_deploy)
+{
+    const struct event_key key = event_key_of(query);
+    struct span service;
+    bool installs = span_cut_start(key.name, DEPLOY_QUERY_PREFIX, &service) &&
+                    service_name_equal(service, span_text(turns->service)) &&
+                    (event_handlers_interest(agent->handlers, &key) == INTEREST_BY_NAME ||
+                     interest_of_clients(agent, &key) == INTEREST_BY_NAME);
+    if (turns->event)
+        handler_event_release(turns->event);
+    turns->event = NULL;
+    turns->query = 0;
+    *turns->version = '\0';
+    if (installs && is_deploy && release_version_is_valid(query->query.payload))
+        snprintf(turns->version, sizeof turns->version, "%.*s", SPAN_PRINT(query->query.payload));
+    if (installs)
+        remove_version_and_run(turns, query);
+    else if (!is_deploy)
+        run_handlers(agent, turns, query);
 }
 
 static void record_progress(struct agent *agent, const struct turn_request *request)
@@ -184,8 +337,11 @@ void agent_handle_turn(struct agent *agent, const struct effect *query)
         return;
     }
     struct service_turns *turns = find_turns(agent, request.service);
-    if (turns && span_equal_text(query->query.name, SERF_PING_QUERY))
-        answer_poll(agent, turns, &request, query->query.query);
-    else if (turns && turn_record_start(&turns->record, &request, is_running(agent, turns)))
-        start_turn(agent, turns, query);
+    if (!turns)
+        return;
+    follow_client(turns);
+    if (span_equal_text(query->query.name, SERF_PING_QUERY))
+        answer_poll(agent, turns, &request, query->query.query, query->query.source);
+    else if (turn_record_start(&turns->record, &request, is_running(agent, turns)))
+        start_turn(agent, turns, query, request.deploy);
 }

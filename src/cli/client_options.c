@@ -68,19 +68,30 @@ int client_options_parse(struct client_options *options, const struct command *c
     return first;
 }
 
+bool client_options_parse_mixed(struct client_options *options, const struct command *command,
+                                const struct flag *flags, size_t flag_count, int argc, char **argv,
+                                const char **arguments, size_t count)
+{
+    set_defaults(options);
+    int next = parse_options(options, command, flags, flag_count, argc, argv);
+    for (size_t i = 0; i < count; i++) {
+        arguments[i] = next >= 0 && next < argc ? argv[next] : NULL;
+        if (!arguments[i])
+            continue;
+        argc -= next;
+        argv += next;
+        next = parse_options(options, command, flags, flag_count, argc, argv);
+    }
+    options->late = NULL;
+    options->ignored = next >= 0 && next < argc ? argv[next] : NULL;
+    return next >= 0;
+}
+
 bool client_options_parse_named(struct client_options *options, const struct command *command,
                                 const struct flag *flags, size_t flag_count, int argc, char **argv,
                                 const char **name)
 {
-    set_defaults(options);
-    int first = parse_options(options, command, flags, flag_count, argc, argv);
-    *name = first >= 0 && first < argc ? argv[first] : NULL;
-    if (!*name)
-        return first >= 0;
-    int next = parse_options(options, command, flags, flag_count, argc - first, argv + first);
-    options->late = NULL;
-    options->ignored = next >= 0 && first + next < argc ? argv[first + next] : NULL;
-    return next >= 0;
+    return client_options_parse_mixed(options, command, flags, flag_count, argc, argv, name, 1);
 }
 
 bool client_options_format(struct client_options *options, const char *format)

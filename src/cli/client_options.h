@@ -48,6 +48,10 @@ int client_options_parse(struct client_options *options, const struct command *c
 bool client_options_parse_named(struct client_options *options, const struct command *command,
                                 const struct flag *flags, size_t flag_count, int argc, char **argv,
                                 const char **name);
+/* The same for `count` arguments. */
+bool client_options_parse_mixed(struct client_options *options, const struct command *command,
+                                const struct flag *flags, size_t flag_count, int argc, char **argv,
+                                const char **arguments, size_t count);
 
 /* Sets `json_output` if `format` is "json". Prints a hint and returns false if it is neither that
  * nor "text". */

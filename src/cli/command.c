@@ -37,7 +37,7 @@ static bool is_help_flag(const char *word)
 /* Neither list has anything that Serf has, so its command lines keep their meaning. */
 static bool is_check_command(const char *word)
 {
-    return words_include("health maint run services setup status wait", span_text(word));
+    return words_include("deploy health maint run services setup status wait", span_text(word));
 }
 
 static bool is_check_option(const char *word)

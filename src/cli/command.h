@@ -20,6 +20,7 @@ struct command {
 
 enum { ANY_ARGUMENTS = 1 << 30 };
 
+extern const struct command command_deploy;
 extern const struct command command_event;
 extern const struct command command_force_leave;
 extern const struct command command_health;

@@ -12,8 +12,13 @@ void stop_signals_record(int number);
  * ignored if it was, so that nohup works. */
 void stop_signals_catch(void (*handler)(int), unsigned flags);
 
-/* If the recorded signal is SIGTERM or SIGHUP, lets it end the process, so that the parent sees the
- * cause. Ctrl-C is a normal way to exit, and returns. Flush the output first. */
+/* Records SIGPIPE as a stop signal too, unless it is ignored. */
+void stop_signals_catch_broken_pipe(void);
+/* Raises SIGPIPE now, instead of at the next write, if this is a pipe that has lost its reader. */
+void stop_signals_check_pipe(int descriptor);
+
+/* If the recorded signal is SIGTERM, SIGHUP or SIGPIPE, lets it end the process, so that the parent
+ * sees the cause. Ctrl-C is a normal way to exit, and returns. Flush the output first. */
 void stop_signals_deliver(void);
 
 #endif

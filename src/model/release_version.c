@@ -13,3 +13,9 @@ bool release_version_is_valid(struct span version)
             return false;
     return true;
 }
+
+bool deploy_tag_parse(struct span key, struct span *service)
+{
+    struct span without_id = span_trim_end(span_trim_end(key, "0123456789abcdef"), ":");
+    return span_cut_start(without_id, DEPLOY_TAG_PREFIX, service);
+}

@@ -9,11 +9,21 @@
 
 #define DEPLOY_QUERY_PREFIX "deploy-" /* followed by the service's name */
 
+/* A member publishes the version of its instance, and each deploy that runs on it, in tags:
+ *
+ *     serf:version:web=v1
+ *     serf:deploy:web:3f2a=v2    the last part of the key tells simultaneous deploys apart */
+#define VERSION_TAG_PREFIX "serf:version:"
+#define DEPLOY_TAG_PREFIX  "serf:deploy:"
+
 enum { RELEASE_VERSION_SIZE_MAX = 64 }; /* a SHA-256 commit hash */
 
 bool release_version_is_valid(struct span version);
 #define RELEASE_VERSION_RULE                                                                       \
     "use up to 64 letters, digits and the characters . _ + -, starting with a letter or digit, "   \
     "and without two dots in a row"
+
+/* Returns whether `key` is that of a deploy's tag, and if so, points `service` into it. */
+bool deploy_tag_parse(struct span key, struct span *service);
 
 #endif

@@ -8,6 +8,7 @@ enum state_file_kind {
     STATE_FILE_TAGS,
     STATE_FILE_SNAPSHOT,
     STATE_FILE_MAINTENANCE,
+    STATE_FILE_VERSIONS,
     STATE_FILE_KINDS
 };
 
@@ -24,6 +25,7 @@ static inline const struct state_file_kind_info *state_file_kind_info(enum state
         [STATE_FILE_TAGS] = {"tags", "tags file", "unsaved_tags"},
         [STATE_FILE_SNAPSHOT] = {"snapshot", "snapshot", "unsaved_snapshot"},
         [STATE_FILE_MAINTENANCE] = {"maintenance", "maintenance file", "unsaved_maintenance"},
+        [STATE_FILE_VERSIONS] = {"versions", "versions file", "unsaved_versions"},
     };
     return &kinds[kind];
 }

@@ -7,6 +7,7 @@
 
 static const struct msgpack_field request_fields[] = {
     FIELD(turn_request, 0, "Agent", U64, agent),
+    FIELD(turn_request, 10, "Deploy", BOOL, deploy),
     FIELD(turn_request, 9, "Failed", STRING, failed),
     FIELD(turn_request, 1, "Note", STRING, note),
     FIELD(turn_request, 2, "Owner", U64, owner),
@@ -28,11 +29,13 @@ static const struct msgpack_field report_fields[] = {
     FIELD(turn_report, 5, "Passed", BOOL, passed),
     FIELD(turn_report, 6, "Rank", U64, rank),
     FIELD(turn_report, 12, "Reason", STRING, reason),
+    FIELD(turn_report, 14, "Rival", STRING, rival),
     FIELD(turn_report, 7, "Running", BOOL, running),
     FIELD(turn_report, 8, "State", U8, state),
     FIELD(turn_report, 9, "Trial", U64, trial),
     FIELD(turn_report, 13, "Unchecked", BOOL, unchecked),
     FIELD(turn_report, 10, "Unhandled", BOOL, unhandled),
+    FIELD(turn_report, 15, "Versioned", BOOL, versioned),
 };
 /* clang-format on */
 

@@ -10,7 +10,7 @@
 
 #define SERF_PING_QUERY "_serf_ping"
 
-enum { TURN_REQUEST_SIZE_MAX = 1024, TURN_REASON_SIZE_MAX = 255 };
+enum { TURN_REQUEST_SIZE_MAX = 1024, TURN_REASON_SIZE_MAX = 255, TURN_RIVAL_SIZE_MAX = 128 };
 
 struct turn_request {
     struct span service;
@@ -19,6 +19,7 @@ struct turn_request {
 
     /* A turn starts only if these are still what the agent reports. */
     uint64_t agent, owner;
+    bool deploy; /* the payload is a version, which the agent publishes if the handlers succeed */
 
     /* For a poll. */
     uint64_t trial; /* a higher number than the last one starts a trial of the checks */
@@ -45,6 +46,10 @@ struct turn_report {
     bool failed_trial;  /* the rollout of the last turn saw the instance fail after that turn */
     bool unchecked;     /* no check could reveal a failure */
     struct span reason; /* which check has failed and why, but never its output; may be empty */
+    bool versioned;     /* the member's tags have a version for the instance */
+    /* The member of the rollout with the highest rank. That rollout itself is told the member of the
+     * one that it has displaced, once that has shown that it was still running. */
+    struct span rival;
 };
 
 extern const struct msgpack_structure turn_request_structure, turn_report_structure;

@@ -92,7 +92,7 @@ def test_no_hint_steers_a_harmless_guess_toward_a_change(guess):
 @pytest.mark.parametrize("words", [
     "status -check -v", "-v status -check", "status -check --version", "wait -v", "health -v", "services web -v",
     "agent -check-config -v", "event -until-complete deploy -v", "query -v --until-acks=true x", "members -first -v",
-    "maint -disable -wait=1m -v", "run backup ./job -v", "render -once -v a b"])
+    "maint -disable -wait=1m -v", "run backup ./job -v", "render -once -v a b", "deploy web --version v2"])
 def test_the_version_option_does_not_make_a_check_pass(words):
     done = run(OURS, *words.split())
     assert (done.returncode, done.stdout) == (1, "") and "is not an option" in done.stderr

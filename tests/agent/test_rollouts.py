@@ -178,6 +178,31 @@ def test_a_later_rollout_waits_for_the_running_turn_and_takes_over(site, query):
             assert second.wait(TIMEOUT_S) == 0 and site.restarts() == "aab"
 
 
+def test_overlapping_rollouts_name_each_other_and_consecutive_ones_do_not(site):
+    _, other = site.start("ab")
+    with site.background(*ROLLING, "-settle=1h", "undrained") as first:
+        read_until(first, "Querying a")
+        site.release(PAUSE)
+        with other.background(*ALONE, "undrained", text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as second:
+            assert "; it was started on b\n" in first.stdout.read()
+            read_until(second, "Taking over from the rollout that was started on a")
+            site.proceed()
+            assert second.wait(TIMEOUT_S) == 0
+    third = site.serf(*ALONE, "undrained")
+    assert third.returncode == 0 and "Taking over" not in third.stderr
+
+
+def test_a_rollout_whose_reader_goes_away_stops_and_records_its_ending(site):
+    sender, _ = site.start("ab")
+    site.release(PAUSE)
+    with site.background(*ALONE, "undrained") as rollout:
+        read_until(rollout, "Waiting for the handler on a")
+        rollout.stdout.close()
+        assert rollout.wait(TIMEOUT_S) == -signal.SIGPIPE
+    wait_until(lambda: "interrupted, because its output was closed" in sender.cli("history"), "it is recorded")
+    assert site.restarts() == "a"
+
+
 def test_rollouts_over_disjoint_selections_run_side_by_side(site):
     site.start("abc")
     site.release(f"[ $SERF_SELF_NAME = b ] || {{ {PAUSE}; }}")

@@ -246,6 +246,17 @@ def test_a_rollout_is_in_the_timeline_and_its_drain_needs_no_action(start):
     page.wait("document.body.textContent.includes('ends by itself')", True)
 
 
+def test_a_service_shows_its_versions_and_a_running_deploy(cluster, start):
+    first, _, page = start("-tag=svc:web=80:passing", "-event-handler=query:deploy-web=true")
+    other = cluster.agent(OURS, "<b>", "-tag=svc:web=80:passing", profile="local", join=[first])
+    cluster.wait_all_alive()
+    lines = "[...document.querySelectorAll('#service-list .version')].map(line => line.textContent)"
+    versions = f"unknown on 1 instance (<b>), v2 on 1 instance ({first.name})"
+    with other.background("deploy", f"-node={first.name}", "-settle=1h", "web", "v2"):
+        page.wait(lines, [versions, "Deploying v2, started on <b>"])
+    page.wait(lines, [f"Mixed versions: {versions}"])
+
+
 def test_each_job_is_shown_with_its_runner(cluster, start):
     first, _, page = start()
     page.wait("document.querySelector('#jobs')?.hidden", True)

@@ -26,7 +26,8 @@ class Site:
             note = f"cd {self.directory}; echo {name} >>restarts"
             agent.config["event_handlers"] = [
                 f"query:restart={note}; {OURS.path} maint -rpc-addr={agent.rpc_address} -service=web -delay=0 -run='sh release'",
-                f"query:undrained={note}; sh release"]
+                f"query:undrained={note}; sh release",
+                f"query:deploy-web={note}; sh release"]
             agent.start()
         self.cluster.wait_all_alive()
         self.wait(**dict.fromkeys(names, "passing"))

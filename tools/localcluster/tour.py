@@ -117,7 +117,7 @@ def conclude(state: State) -> None:
 The service and the job are still running, until `{commands.typed(state, "down", "make down")}`. Try these:
   {serf} status
   {serf} history
-  {serf} query -service=web -rolling deploy v4""")
+  {serf} deploy web v4""")
 
 
 def run(state: State, pause_s: float) -> int:

@@ -92,7 +92,7 @@ class Replica:
                              f"-run=cat > {shlex.quote(str(self.release_file))}"])
         check = {"url": f"http://{self.address}:{WEB_PORT}/", "interval": "1s"}
         settings = {"watch_ports": True, "services": {"web": {"port": WEB_PORT, "check": check}},
-                    "event_handlers": [f"query:deploy={deploy}"]}
+                    "event_handlers": [f"query:deploy-web={deploy}"]}
         # All replicas share a configuration directory, so the file exists only while this one reloads.
         path = Path(self.state.path("config", "web.json"))
         try:
@@ -140,7 +140,7 @@ def kill_service(state: State, pause_s: float) -> None:
 
 def deploy(state: State, release: str, status: int) -> None:
     servers = first_replicas(state)
-    servers[0].show("query", "-service=web", "-rolling", "deploy", release, status=status)
+    servers[0].show("deploy", "web", release, status=status)
     note(", ".join(sorted(f"{each.name} runs {each.release_file.read_text('utf-8').strip()}" for each in servers)))
 
 

@@ -202,6 +202,20 @@ static void add_instance(struct builder *builder, const struct member_view *memb
     append_instance(builder, &instance);
 }
 
+static void add_deploys(struct builder *builder, const struct member_view *member)
+{
+    struct service_census *next = &builder->next;
+    struct running_deploy deploy = {.member = member->name};
+    struct tag_reader tags = member_health_of_view(member).tags;
+    struct span key;
+    while (next->deploy_count < DEPLOYS_REPORTED_MAX &&
+           tag_reader_next(&tags, &key, &deploy.version)) {
+        if (deploy_tag_parse(key, &deploy.service) && release_version_is_valid(deploy.version))
+            builder->failed |=
+                !array_append(&next->deploys, &next->deploy_count, &deploy, sizeof deploy);
+    }
+}
+
 static void add_member(struct builder *builder, const struct member_view *member)
 {
     struct member_health health = member_health_of_view(member);
@@ -210,8 +224,11 @@ static void add_member(struct builder *builder, const struct member_view *member
     add_instance(builder, member, instance, health.state, health.fitness);
     for (struct service service; member_health_next_service(&health, &service);) {
         instance.service = service.name;
+        instance.version = version_of_view(member, &service);
         add_instance(builder, member, instance, service.state, service.fitness);
     }
+    if (member->status == STATUS_ALIVE)
+        add_deploys(builder, member);
 }
 
 /* Each entry has no member, so it is sorted before the instances of its service. */
@@ -384,6 +401,7 @@ void service_census_fini(struct service_census *census)
 {
     free(census->services);
     free(census->instances);
+    free(census->deploys);
     free(census->records);
     *census = (struct service_census){0};
 }

@@ -31,6 +31,7 @@
 
 /* Tags come from peers and can name any number of services. Reports and metrics have this many. */
 enum { SERVICES_REPORTED_MAX = 2000 };
+enum { DEPLOYS_REPORTED_MAX = 100 };
 
 enum instance_state {
     INSTANCE_HEALTHY,
@@ -48,10 +49,16 @@ enum instance_state {
 
 struct service_instance {
     struct span service, member;
+    struct span version; /* that `serf deploy` has installed, or empty */
     enum instance_state state;
     bool machine_in_maintenance; /* as opposed to the service alone */
     uint64_t age; /* nanoseconds since its member left, or at most since its maintenance began */
     uint32_t expected; /* for INSTANCE_MISSING: one such entry has the number for its service */
+};
+
+struct running_deploy {
+    struct span service, version;
+    struct span member; /* on which `serf deploy` runs */
 };
 
 /* Ordered from worst to best. */
@@ -82,6 +89,8 @@ struct service_census {
     size_t service_count;
     /* The live members' machines, counted like the instances of a service without a name. */
     struct service_count machines;
+    struct running_deploy *deploys; /* owned */
+    size_t deploy_count;
 
     struct service_instance *instances; /* owned */
     size_t instance_count;

@@ -1,6 +1,8 @@
 /* Writes the advisories as JSON, for the agent's own report and for `serf status -all`. */
 #include "advisories.h"
 
+#include "version_report.h"
+
 struct output {
     struct json_writer *json;
     size_t size_max;
@@ -96,8 +98,21 @@ static void write_awaiting_restart(struct output *output, struct text_list setti
     end_section(&section);
 }
 
+static void write_mixed_versions(struct output *output, const struct service_census *census)
+{
+    struct section section = {.output = output, .key = "mixed_versions"};
+    for (size_t i = 0; i < census->service_count && i < SERVICES_REPORTED_MAX; i++) {
+        if (!has_mixed_versions(census, &census->services[i]))
+            continue;
+        json_write_string(begin_entry(&section), census->services[i].name);
+        end_entry(&section);
+    }
+    end_section(&section);
+}
+
 size_t advisories_write_json(const struct serf *serf, const struct local_health *local,
-                             uint64_t now, size_t size_max, struct json_writer *json)
+                             const struct service_census *census, uint64_t now, size_t size_max,
+                             struct json_writer *json)
 {
     struct output output = {.json = json, .size_max = size_max};
     if (json->out->failed) /* taking an entry back would hide that */
@@ -105,5 +120,6 @@ size_t advisories_write_json(const struct serf *serf, const struct local_health 
     write_unreachable(&output, serf, now);
     write_misplaced_listeners(&output, local->misplaced_listeners);
     write_awaiting_restart(&output, local->awaiting_restart);
+    write_mixed_versions(&output, census);
     return output.omitted;
 }

@@ -6,10 +6,11 @@
 
 #include "diagnose_input.h"
 
-/* Adds the arrays "unreachable", "misplaced_listeners" and "awaiting_restart" to the open object,
- * each only if it has entries. `now` is on the loop_now clock. Returns the number of entries that are
- * left out to keep the output buffer within `size_max` bytes. */
+/* Adds the arrays "unreachable", "misplaced_listeners", "awaiting_restart" and "mixed_versions" to
+ * the open object, each only if it has entries. `now` is on the loop_now clock. Returns the number
+ * of entries that are left out to keep the output buffer within `size_max` bytes. */
 size_t advisories_write_json(const struct serf *serf, const struct local_health *local,
-                             uint64_t now, size_t size_max, struct json_writer *json);
+                             const struct service_census *census, uint64_t now, size_t size_max,
+                             struct json_writer *json);
 
 #endif

@@ -412,7 +412,8 @@ static size_t write_advisories(const struct diagnosis *diagnosis, size_t size_ma
     const struct diagnosis_config *config = &diagnosis->config;
     struct local_health local;
     config->local_health(config->context, &local);
-    return advisories_write_json(node_serf(config->node), &local, loop_now(), size_max, json);
+    return advisories_write_json(node_serf(config->node), &local, &diagnosis->census, loop_now(),
+                                 size_max, json);
 }
 
 /* "revision" changes whenever the members or the history do, so the web UI polls only this report

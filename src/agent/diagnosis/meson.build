@@ -20,6 +20,7 @@ diagnosis_sources = files(
   'service_findings.c',
   'service_report.c',
   'tag_changes.c',
+  'version_report.c',
 )
 diagnosis_includes = include_directories('.')
 diagnosis_library = static_library('diagnosis', diagnosis_sources, include_directories: diagnosis_includes,

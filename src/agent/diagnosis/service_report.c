@@ -1,6 +1,8 @@
 /* The agent words the counts itself, so that its clients cannot disagree about them. */
 #include "service_report.h"
 
+#include "version_report.h"
+
 enum { HEALTHY_MEMBERS_MAX = 5, DETAIL_SIZE_MAX = 256 };
 
 static void write_healthy_members(const struct service_count *service, struct json_writer *json)
@@ -33,7 +35,8 @@ static void append_detail(struct buffer *out, const struct service_count *servic
                           words[state]);
 }
 
-static void write_service(const struct service_count *service, struct json_writer *json)
+static void write_service(const struct service_census *census, const struct service_count *service,
+                          struct json_writer *json)
 {
     static const char *const conditions[] = {[SERVICE_DOWN] = "down",
                                              [SERVICE_DEGRADED] = "degraded",
@@ -51,6 +54,7 @@ static void write_service(const struct service_count *service, struct json_write
     json_key(json, "members");
     write_healthy_members(service, json);
     json_field_string(json, "detail", buffer_span(&detail));
+    version_report_write(census, service, json);
     json_end_object(json);
 }
 
@@ -58,6 +62,6 @@ void service_report_write(const struct service_census *census, struct json_write
 {
     json_begin_array(json);
     for (size_t i = 0; i < census->service_count && i < SERVICES_REPORTED_MAX; i++)
-        write_service(&census->services[i], json);
+        write_service(census, &census->services[i], json);
     json_end_array(json);
 }

@@ -2,6 +2,7 @@
 #include "tag_changes.h"
 
 #include "job_tags.h"
+#include "release_version.h"
 #include "service_tags.h"
 
 /* Returns false if there is no such tag, which tag_find cannot tell from an empty value. */
@@ -137,6 +138,24 @@ static bool describe_service(struct buffer *out, const struct change *change)
     return true;
 }
 
+static bool describe_deploy(struct buffer *out, const struct change *change)
+{
+    struct span service;
+    if (deploy_tag_parse(change->key, &service)) {
+        const struct span *version = change->after ? change->after : change->before;
+        buffer_printf(next_item(out), "%s deploying %.*s %.*s",
+                      change->after ? "began" : "is no longer", SPAN_PRINT(service),
+                      SPAN_PRINT(*version));
+        return true;
+    }
+    if (!span_cut_start(change->key, VERSION_TAG_PREFIX, &service))
+        return false;
+    if (change->after)
+        buffer_printf(next_item(out), "now has %.*s %.*s", SPAN_PRINT(service),
+                      SPAN_PRINT(*change->after));
+    return true;
+}
+
 static bool is_failing(const struct span *value)
 {
     return value && span_equal_text(*value, health_state_name(HEALTH_FAILING));
@@ -156,6 +175,7 @@ static void describe_change(void *context, const struct change *change)
 {
     struct description *description = context;
     if (describe_job(description->actions, change) ||
+        describe_deploy(description->actions, change) ||
         describe_service(description->actions, change) || has_finding(description->local, change))
         description->has_own_tags = true;
     else

@@ -1,6 +1,7 @@
 /* Composes the local member's tags, and applies changes, through the tags file if there is one. */
 #include "agent_tags.h"
 
+#include "release_version.h"
 #include "service_tags.h"
 #include "tags_file.h"
 #include "time_units.h"
@@ -108,11 +109,29 @@ static bool mark_machine_in_maintenance(const struct agent_tags *tags, struct te
                          spare < REASON_TAG_SIZE_MAX ? spare : REASON_TAG_SIZE_MAX));
 }
 
+/* Versions get only the space that is left, so they never keep another tag from fitting. */
+static bool add_versions(const struct agent_tags *tags, struct text_map *map)
+{
+    const struct text_map *versions = &tags->versions->by_service;
+    deployed_versions_prune(tags->versions, map);
+    for (size_t i = 0; i < versions->count; i++) {
+        BUFFER(key, 2 * META_SIZE_MAX);
+        BUFFER(meta, META_SIZE_MAX);
+        if (!buffer_printf(&key, VERSION_TAG_PREFIX "%s", versions->pairs[i].key) ||
+            !text_map_set(map, buffer_span(&key), span_text(versions->pairs[i].value)))
+            return false;
+        if (!encode(tags, map, &meta))
+            text_map_remove(map, buffer_span(&key));
+    }
+    return true;
+}
+
 /* Fills the empty `map` with all tags. Returns false if memory runs out. */
 static bool compose(const struct agent_tags *tags, struct text_map *map)
 {
     return text_map_copy(map, &tags->own) && checks_add_tags(tags->checks, false, map) &&
-           mark_services_in_maintenance(tags, map) && mark_machine_in_maintenance(tags, map);
+           mark_services_in_maintenance(tags, map) && mark_machine_in_maintenance(tags, map) &&
+           add_versions(tags, map);
 }
 
 /* A held tag hides one with the same key only for a while, so the longer of the two has to fit. */
@@ -238,7 +257,7 @@ void agent_tags_replace(struct agent_tags *tags, struct text_map *map, node_done
 
 static bool is_maintained(const struct agent_tags *tags, struct span key)
 {
-    return span_equal_text(key, MAINTENANCE_TAG) ||
+    return span_equal_text(key, MAINTENANCE_TAG) || span_starts_with(key, VERSION_TAG_PREFIX) ||
            service_catalog_owns_tag(checks_catalog(tags->checks), key);
 }
 
@@ -254,6 +273,8 @@ static bool refuse_maintained(struct span key, struct buffer *error)
 {
     buffer_append_text(error, "The agent maintains the tag ");
     buffer_append_quoted(error, key);
+    if (span_starts_with(key, VERSION_TAG_PREFIX))
+        return buffer_refuse(error, "; to change it, use `serf deploy`");
     return buffer_refuse(error, "; to take this machine or a service out of rotation, or to put it "
                                 "back, use `serf maint`");
 }

@@ -10,6 +10,7 @@
 #define AGENT_AGENT_TAGS_H
 
 #include "config.h"
+#include "deployed_versions.h"
 #include "maintenance.h"
 #include "service_checks.h"
 #include "state_file.h"
@@ -28,6 +29,7 @@ struct agent_tags {
     struct node *node;
     const struct checks *checks;
     const struct maintenance *maintenance;
+    struct deployed_versions *versions; /* pruned whenever the tags are composed */
 };
 
 /* Loads the initial tags into a zeroed struct, which must not move afterwards. Borrows `log` and

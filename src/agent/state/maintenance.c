@@ -7,9 +7,7 @@
 #include "time_units.h"
 #include "utf8.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -212,11 +210,6 @@ static bool read_entries(struct maintenance *maintenance, const struct json_valu
     return true;
 }
 
-static bool exists(const char *path)
-{
-    return access(path, F_OK) == 0;
-}
-
 static bool load(struct maintenance *maintenance, struct buffer *error)
 {
     struct json_document document;
@@ -233,35 +226,13 @@ static bool load(struct maintenance *maintenance, struct buffer *error)
     return true;
 }
 
-/* Prefers a file that exists, so that the state survives the addition of a snapshot. A state file
- * such as /dev/null gets no neighbor. Returns false if memory runs out. */
-static bool choose_path(struct maintenance *maintenance, const struct agent_config *settings)
-{
-    const char *const state_files[] = {settings->snapshot_path, settings->tags_file};
-    for (size_t i = 0; i < sizeof state_files / sizeof *state_files; i++) {
-        struct stat status;
-        char *path;
-        if (!state_files[i] || (stat(state_files[i], &status) == 0 && !S_ISREG(status.st_mode)))
-            continue;
-        if (asprintf(&path, "%s" FILE_SUFFIX, state_files[i]) < 0)
-            return false;
-        if (maintenance->path && (exists(maintenance->path) || !exists(path))) {
-            free(path);
-            continue;
-        }
-        free(maintenance->path);
-        maintenance->path = path;
-    }
-    return true;
-}
-
 bool maintenance_init(struct maintenance *maintenance, const struct maintenance_config *config,
                       const struct agent_config *settings, struct buffer *error)
 {
     maintenance->config = *config;
-    if (!choose_path(maintenance, settings))
+    if (!state_file_choose_path(settings, FILE_SUFFIX, &maintenance->path))
         return buffer_refuse(error, "out of memory");
-    if (maintenance->path && exists(maintenance->path) && !load(maintenance, error))
+    if (maintenance->path && access(maintenance->path, F_OK) == 0 && !load(maintenance, error))
         return false;
     if (!maintenance->path || settings->check_only)
         return true;

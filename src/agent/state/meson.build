@@ -1,6 +1,7 @@
 state_sources = files(
   'agent_keyring.c',
   'agent_tags.c',
+  'deployed_versions.c',
   'keyring_file.c',
   'maintenance.c',
   'restart_check.c',

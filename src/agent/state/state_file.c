@@ -7,7 +7,10 @@
 #include "saved_text.h"
 #include "time_units.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 enum { ERROR_SIZE_MAX = 16 * 1024 };
 
@@ -181,6 +184,31 @@ void state_file_free(struct state_file *file, uint64_t deadline)
 }
 
 /* --- reading --- */
+
+static bool exists(const char *path)
+{
+    return access(path, F_OK) == 0;
+}
+
+bool state_file_choose_path(const struct agent_config *settings, const char *suffix, char **chosen)
+{
+    const char *const state_files[] = {settings->snapshot_path, settings->tags_file};
+    for (size_t i = 0; i < sizeof state_files / sizeof *state_files; i++) {
+        struct stat status;
+        char *path;
+        if (!state_files[i] || (stat(state_files[i], &status) == 0 && !S_ISREG(status.st_mode)))
+            continue;
+        if (asprintf(&path, "%s%s", state_files[i], suffix) < 0)
+            return false;
+        if (*chosen && (exists(*chosen) || !exists(path))) {
+            free(path);
+            continue;
+        }
+        free(*chosen);
+        *chosen = path;
+    }
+    return true;
+}
 
 static bool all_values_are_secret(struct span name)
 {

@@ -1,4 +1,4 @@
-/* A file that mirrors state in the agent's memory: the keyring, the tags or maintenance mode.
+/* A file that mirrors state in the agent's memory: keys, tags, maintenance mode or versions.
  *
  * persistent_file.h does the writing, in the background and with retries. This module tracks the
  * individual changes, so that the client who made one gets its response when it is on disk, or an
@@ -6,6 +6,7 @@
 #ifndef AGENT_STATE_FILE_H
 #define AGENT_STATE_FILE_H
 
+#include "config.h"
 #include "json_reader.h"
 #include "log.h"
 #include "node.h"
@@ -22,7 +23,7 @@ struct state_change {
 
     uint32_t query;       /* keyring: the query that made the change */
     struct text_map tags; /* tags: the complete set after the change; owned */
-    node_done *done;      /* tags, maintenance: the client's callback, or NULL */
+    node_done *done;      /* the others: the client's callback, or NULL */
     void *context;
 };
 
@@ -76,6 +77,11 @@ uint64_t state_file_version(const struct state_file *file);
 /* Returns why the file is out of date, or NULL if it is not (see persistent_file_problem). Accepts
  * NULL. */
 const char *state_file_problem(struct state_file *file);
+
+/* Sets `*chosen`, which starts as NULL and which the caller frees, to the path of the snapshot or the
+ * tags file with `suffix` appended. It prefers a file that exists, so that the state survives the
+ * addition of a snapshot. A path such as /dev/null gets no neighbor. Returns false if memory runs out. */
+bool state_file_choose_path(const struct agent_config *settings, const char *suffix, char **chosen);
 
 /* Reads a state file as JSON. `name` is "keyring" or "tags". A syntax error includes its location
  * and `expected`, which describes the format. If `secret` is set, errors quote no values. On

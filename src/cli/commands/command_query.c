@@ -7,6 +7,7 @@
 #include "query_run.h"
 #include "responders.h"
 #include "rolling_query.h"
+#include "rollout_flags.h"
 #include "rollout_text.h"
 #include "service_query.h"
 #include "service_tags.h"
@@ -14,7 +15,6 @@
 #include "table.h"
 #include "time_units.h"
 
-#include <stdlib.h>
 #include <unistd.h>
 
 static const char help[] =
@@ -27,7 +27,7 @@ static const char help[] =
     "\n"
     "  serf query -tag 'role=^web$' -until-complete uptime\n"
     "  serf query -service=web -rolling restart\n"
-    "  serf query -service=web -rolling -batch=25% deploy v2\n"
+    "  serf query -service=web -rolling -batch=25% restart\n"
     "\n"
     "Options:\n"
     "\n"
@@ -73,9 +73,7 @@ struct query_options {
     struct text_list nodes, tags;
     int64_t timeout, relay_factor;
     bool no_ack, rolling, until_complete, until_acks;
-    const char *batch; /* NULL if not given; this and the rest are for -rolling */
-    int64_t settle, min_healthy;
-    bool has_settle, has_min_healthy, no_skip;
+    struct rollout_flags rollout;
 };
 
 struct query_state {
@@ -290,15 +288,6 @@ static void write_outcomes(struct json_writer *json, const void *rollout)
     rollout_write_outcomes(json, rollout);
 }
 
-/* Returns whether `text` is a valid value of -batch. A number that overflows is merely large. */
-static bool parse_batch(const char *text, struct rollout_options *options)
-{
-    const char *unit = text + strspn(text, "0123456789");
-    options->batch = unit > text ? strtoull(text, NULL, 10) : 0;
-    options->batch_is_percent = strcmp(unit, "%") == 0;
-    return options->batch > 0 && (options->batch_is_percent ? options->batch <= 100 : !*unit);
-}
-
 static int send_rolling(struct query_state *state, struct rpc_client *client,
                         struct rpc_query query, struct buffer *error)
 {
@@ -313,15 +302,7 @@ static int send_rolling(struct query_state *state, struct rpc_client *client,
         .progress = state->json ? stderr : stdout,
     };
     SCOPED(rollout_fini) struct rollout rollout = {0};
-    rollout.options = (struct rollout_options){
-        .timeout = query.timeout > 0 ? (uint64_t)query.timeout : ROLLING_TIMEOUT_DEFAULT_NS,
-        .settle = (uint64_t)options->settle,
-        .min_healthy = (uint64_t)options->min_healthy,
-        .has_settle = options->has_settle,
-        .no_skip = options->no_skip,
-    };
-    if (options->batch)
-        parse_batch(options->batch, &rollout.options);
+    rollout.options = rollout_flags_options(&options->rollout, query.timeout);
     bool good = rolling_query_run(&rolling, &rollout, client, error);
     state->results.write_more = write_outcomes;
     state->results.context = &rollout;
@@ -388,6 +369,7 @@ static int run_query(const struct query_options *options, struct name_and_payloa
 /* Validates the options that need no agent. Returns an error message, or NULL. */
 static const char *validate(const struct query_options *options)
 {
+    const struct rollout_flags *rollout = &options->rollout;
     if (options->relay_factor < 0 || options->relay_factor > RELAY_FACTOR_MAX)
         return "Relay factor must be between 0 and 255";
     if (options->until_complete && options->until_acks)
@@ -401,19 +383,13 @@ static const char *validate(const struct query_options *options)
         return "-rolling requires -service";
     if (options->rolling && (options->no_ack || options->until_acks))
         return "-rolling cannot be combined with -no-ack or -until-acks";
-    if (options->rolling && (uint64_t)options->timeout > NANOSECONDS_PER_HOUR)
+    if (options->rolling && (uint64_t)options->timeout > ROLLING_TIMEOUT_MAX_NS)
         return "With -rolling, -timeout must be between 0 and 1h";
-    if (!options->rolling && (options->has_settle || options->has_min_healthy || options->no_skip))
+    if (!options->rolling && (rollout->has_settle || rollout->has_min_healthy || rollout->no_skip))
         return "-settle, -min-healthy and -no-skip require -rolling";
-    if (options->batch && !options->rolling)
+    if (rollout->batch && !options->rolling)
         return "-batch requires -rolling";
-    if (options->batch && !parse_batch(options->batch, &(struct rollout_options){0}))
-        return "-batch must be a whole number of at least 1, or a percentage from 1% to 100%";
-    if (options->settle < 0)
-        return "-settle must not be negative";
-    if (options->min_healthy < 0)
-        return "-min-healthy must not be negative";
-    return NULL;
+    return rollout_flags_validate(rollout);
 }
 
 static int run_parsed(struct query_options *options, char **arguments, int count)
@@ -433,13 +409,9 @@ static int run_parsed(struct query_options *options, char **arguments, int count
 
 static int run(int argc, char **argv)
 {
-    struct query_options options = {.format = "text", .min_healthy = 1};
-    enum { ROLLING_FLAGS = 4 }; /* the first ones */
+    struct query_options options = {.format = "text", .rollout = ROLLOUT_FLAGS_DEFAULT};
     const struct flag flags[] = {
-        {"batch", FLAG_STRING, &options.batch, NULL},
-        {"settle", FLAG_DURATION, &options.settle, &options.has_settle},
-        {"min-healthy", FLAG_INTEGER, &options.min_healthy, &options.has_min_healthy},
-        {"no-skip", FLAG_BOOL, &options.no_skip, NULL},
+        ROLLOUT_FLAGS(&options.rollout),
         {"format", FLAG_STRING, &options.format, NULL},
         {"node", FLAG_LIST, &options.nodes, NULL},
         {"rolling", FLAG_BOOL, &options.rolling, NULL},
@@ -455,7 +427,8 @@ static int run(int argc, char **argv)
                                      sizeof flags / sizeof flags[0], argc, argv);
     /* Scripts may already send a payload that looks like one of these. */
     if (first >= 0 && !options.rolling &&
-        options.client.late == flags_find_late(flags, ROLLING_FLAGS, argc - first, argv + first))
+        options.client.late ==
+            flags_find_late(flags, ROLLOUT_FLAG_COUNT, argc - first, argv + first))
         options.client.late = NULL;
     options.client.json_output = strcmp(options.format, "json") == 0;
     int status = first < 0 ? 1 : run_parsed(&options, argv + first, argc - first);

@@ -4,6 +4,7 @@
 
 #include "agent_view.h"
 #include "loop.h"
+#include "release_version.h"
 #include "responders.h"
 #include "rollout_text.h"
 #include "rollout_warnings.h"
@@ -41,12 +42,15 @@ struct driver {
     struct {
         uint64_t seq, sent_at;
     } polls[POLLS_REMEMBERED];
+    bool has_report, has_sent_tag;
+    char successor[TURN_RIVAL_SIZE_MAX + 1]; /* the member of the rollout that has taken over */
 
     /* What has been printed. */
     const struct rollout_instance *queried[ROLLOUT_BATCH_MAX]; /* whose turns have not finished */
     size_t queried_count;
     struct buffer wait;
     uint64_t print_wait_at;
+    bool has_named_predecessor;
 };
 
 /* --- inputs --- */
@@ -85,6 +89,16 @@ static bool read_list(struct driver *driver)
     return true;
 }
 
+static void note_rival(struct driver *driver, struct span member, uint64_t highest_rank)
+{
+    if (driver->rollout->status == ROLLOUT_SUPERSEDED) {
+        snprintf(driver->successor, sizeof driver->successor, "%.*s", SPAN_PRINT(member));
+    } else if (highest_rank == driver->rollout->rank && !driver->has_named_predecessor) {
+        put_text(stderr, "Taking over from the rollout that was started on ", member, "\n");
+        driver->has_named_predecessor = true;
+    }
+}
+
 static void on_poll_record(void *context, uint64_t seq, struct span body)
 {
     struct driver *driver = context;
@@ -93,12 +107,19 @@ static void on_poll_record(void *context, uint64_t seq, struct span body)
     if (driver->polls[seq % POLLS_REMEMBERED].seq != seq ||
         !rpc_read(body, &rpc_query_record_structure, &record))
         return;
-    if (span_equal_text(record.type, "ack") ||
-        (span_equal_text(record.type, "response") &&
-         rpc_read(record.payload, &turn_report_structure, &report) &&
-         report.state <= HEALTH_MAINTENANCE))
-        rollout_reported(driver->rollout, record.from,
-                         driver->polls[seq % POLLS_REMEMBERED].sent_at, &report);
+    if (!span_equal_text(record.type, "ack") &&
+        (!span_equal_text(record.type, "response") ||
+         !rpc_read(record.payload, &turn_report_structure, &report) ||
+         report.state > HEALTH_MAINTENANCE))
+        return;
+    struct span rival = report.rival;
+    bool had_ended = rollout_has_ended(driver->rollout);
+    report.rival = SPAN_EMPTY; /* The rollout keeps the report, and this is borrowed. */
+    rollout_reported(driver->rollout, record.from, driver->polls[seq % POLLS_REMEMBERED].sent_at,
+                     &report);
+    driver->has_report |= report.agent != 0;
+    if (rival.size > 0 && !had_ended)
+        note_rival(driver, rival, report.rank);
 }
 
 static void on_turn_record(void *context, uint64_t seq, struct span body)
@@ -112,7 +133,8 @@ static void on_turn_record(void *context, uint64_t seq, struct span body)
     struct rollout_instance *instance = rollout_awaited(driver->rollout, record.from);
     if (!instance)
         return;
-    if (!instance->has_acked) /* Any reply will do, since the ack itself may be lost. */
+    /* Any reply will do, since the ack itself may be lost. */
+    if (!instance->has_acked && observer->ack)
         observer->ack(observer->context, record.from);
     instance->has_acked = true;
     if (span_equal_text(record.type, "response"))
@@ -148,6 +170,7 @@ static bool send_query(struct driver *driver, struct rpc_client *client, struct 
     for (size_t i = 0; i < wanted->target_count; i++)
         msgpack_write_string(&nodes, wanted->targets[i]->name);
     request.service = span_text(driver->rolling->service);
+    request.deploy = wanted->starts_turn && driver->rollout->options.is_deploy;
     if (request.rollout != 0)
         msgpack_write_structure(&turn, &turn_request_structure, MSGPACK_GOSSIP, &request);
     if (nodes.failed || turn.failed)
@@ -182,7 +205,9 @@ static void announce_turn(struct driver *driver, const struct rollout_instance *
     driver->queried[driver->queried_count++] = instance;
     if (turns == 1)
         rollout_warn_about_checks(driver->rollout, driver->rolling->service);
-    put_text(driver->rolling->progress, "Querying ", instance->name, "");
+    put_text(driver->rolling->progress,
+             driver->rollout->options.is_deploy ? "Deploying to " : "Querying ", instance->name,
+             "");
     fprintf(driver->rolling->progress, " (%zu of %zu)\n", turns,
             turns + rollout_count(driver->rollout, OUTCOME_UNTOUCHED));
 }
@@ -221,8 +246,10 @@ static void send_to_own_agent(struct driver *driver, struct turn_request request
 static void add_to_history(struct driver *driver, const char *verb, struct span reason)
 {
     BUFFER(note, CLI_ERROR_SIZE_MAX);
-    buffer_printf(&note, "%s for service %s%s%.*s", verb, driver->rolling->service,
-                  reason.size > 0 ? ": " : "", SPAN_PRINT(reason));
+    buffer_printf(&note, "%s for service %s", verb, driver->rolling->service);
+    if (driver->rollout->options.is_deploy)
+        buffer_printf(&note, ", version %.*s", SPAN_PRINT(driver->rolling->query->payload));
+    buffer_printf(&note, "%s%.*s", reason.size > 0 ? ": " : "", SPAN_PRINT(reason));
     const struct turn_request request = {
         .query = utf8_prefix(driver->rolling->query->name, NOTE_PART_SIZE_MAX),
         .note = utf8_prefix(buffer_span(&note), NOTE_PART_SIZE_MAX)};
@@ -236,6 +263,26 @@ static void report_failed_instances(struct driver *driver)
     for (size_t i = 0; i < rollout->count; i++)
         if (rollout_outcome(rollout, rollout->instances[i]) == OUTCOME_FAILED)
             send_to_own_agent(driver, (struct turn_request){.failed = rollout->instances[i]->name});
+}
+
+/* Shows a deploy to all members. The connection holds the tag, so even SIGKILL removes it. HashiCorp
+ * Serf would keep the tag forever, but a report proves that the local agent is cserf. */
+static void hold_deploy_tag(struct driver *driver)
+{
+    char key[sizeof DEPLOY_TAG_PREFIX ":ffff" + SERVICE_NAME_SIZE_MAX];
+    BUFFER(tag, RPC_REQUEST_SIZE_MAX);
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (!driver->rollout->options.is_deploy || !driver->has_report || driver->has_sent_tag)
+        return;
+    driver->has_sent_tag = true;
+    snprintf(key, sizeof key, DEPLOY_TAG_PREFIX "%s:%04x", driver->rolling->service,
+             (uint16_t)driver->rollout->options.id);
+    msgpack_write_map(&tag, 1);
+    msgpack_write_string_text(&tag, key);
+    msgpack_write_string(&tag, driver->rolling->query->payload);
+    const struct rpc_tags request = {.tags = buffer_span(&tag), .hold = true};
+    if (!rpc_client_call(driver->client, RPC_TAGS, &request, RPC_ANSWER_TIMEOUT_NS, NULL, &error))
+        advise("warning: \"serf status\" will not show this deploy: %s", buffer_text(&error));
 }
 
 /* --- progress --- */
@@ -304,6 +351,8 @@ static void print_outcomes(const struct driver *driver)
     for (size_t i = 0; i < rollout->count; i++)
         print_remark(driver, rollout->instances[i]);
     fflush(driver->rolling->progress);
+    if (rollout->options.is_deploy)
+        rollout_warn_about_versions(rollout);
     rollout_append_outcomes(&summary, rollout);
     put_buffer(stderr, &summary);
 }
@@ -350,6 +399,7 @@ static bool step(struct driver *driver)
     if ((driver->turn_client && !receive(driver, driver->turn_client)) ||
         !receive(driver, driver->client) || (loop_now() >= driver->list_due && !read_list(driver)))
         return false;
+    hold_deploy_tag(driver);
     uint64_t now = loop_now();
     bool has_query = rollout_advance(driver->rollout, now, &query);
     finish_turns(driver);
@@ -369,6 +419,8 @@ static bool explain_end(struct driver *driver)
         instances_explain_outage(&driver->members.list, service, driver->error);
     else
         buffer_printf(driver->error, "no available instance of %s matches -node and -tag", service);
+    if (*driver->successor)
+        buffer_printf(driver->error, "; it was started on %s", driver->successor);
     return false;
 }
 
@@ -381,9 +433,11 @@ static bool roll(struct driver *driver)
             return explain_end(driver);
         print_wait(driver, loop_now());
         poll(NULL, 0, STEP_MS);
+        stop_signals_check_pipe(fileno(driver->rolling->progress));
     }
     return buffer_refuse(driver->error,
-                         "it was interrupted; a handler that has started will still finish");
+                         "it was interrupted%s; a handler that has started will still finish",
+                         stop_signal == SIGPIPE ? ", because its output was closed" : "");
 }
 
 bool rolling_query_run(const struct rolling_query *rolling, struct rollout *rollout,
@@ -394,6 +448,7 @@ bool rolling_query_run(const struct rolling_query *rolling, struct rollout *roll
     buffer_init(&driver.wait, CLI_ERROR_SIZE_MAX);
     /* A second signal ends the process, in case the agent has stalled. */
     stop_signals_catch(stop_signals_record, SA_RESTART | SA_RESETHAND);
+    stop_signals_catch_broken_pipe();
     rpc_client_on_record(client, on_poll_record, &driver);
     bool good = prepare(&driver);
     if (good) {

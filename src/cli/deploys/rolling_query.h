@@ -1,5 +1,5 @@
-/* `serf query -rolling`: drives a rollout (rollout.h) through the local agent, and prints its
- * progress. It makes no decisions of its own. */
+/* `serf deploy` and `serf query -rolling`: drives a rollout (rollout.h) through the local agent,
+ * and prints its progress. It makes no decisions of its own. */
 #ifndef CLI_ROLLING_QUERY_H
 #define CLI_ROLLING_QUERY_H
 
@@ -7,18 +7,16 @@
 #include "query_run.h"
 #include "rollout.h"
 
-#define ROLLING_TIMEOUT_DEFAULT_NS (5 * NANOSECONDS_PER_MINUTE)
-
 struct rolling_query {
     const struct client_options *options;
     const char *service;
     const struct rpc_query *query;         /* its filters select the instances */
-    const struct query_observer *observer; /* must have `ack`, `response` and `status` */
+    const struct query_observer *observer; /* must have `response` and `status` */
     FILE *progress;
 };
 
 /* Runs a rollout whose options are set, except for the ID. Returns whether it has succeeded, and
- * otherwise puts the reason in `error`. SIGINT, SIGTERM and SIGHUP stop it; call
+ * otherwise puts the reason in `error`. SIGINT, SIGTERM, SIGHUP and SIGPIPE stop it; call
  * stop_signals_deliver after the last output. */
 bool rolling_query_run(const struct rolling_query *rolling, struct rollout *rollout,
                        struct rpc_client *client, struct buffer *error);

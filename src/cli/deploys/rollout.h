@@ -1,4 +1,4 @@
-/* The decisions of `serf query -rolling`, as a pure state machine.
+/* The decisions of `serf deploy` and `serf query -rolling`, as a pure state machine.
  *
  * A rollout gives each instance of a service a *turn*: its handlers run, and it is then healthy for
  * two seconds. The instance is *verified* once its checks have passed a trial (check_trial.h).
@@ -73,6 +73,7 @@ struct rollout_options {
     uint64_t min_healthy;
     uint64_t batch; /* a number of instances, or with `batch_is_percent` up to 100; 0 means 1 */
     bool batch_is_percent, has_settle, no_skip;
+    bool is_deploy; /* for the driver and the messages; no decision depends on it */
 };
 
 /* An instance is gone if its member is not listed, or no longer has the service. */
@@ -153,7 +154,7 @@ struct rollout_instance {
 /* Only instances of one group share a batch. */
 enum batch_group { BATCH_REGULAR, BATCH_BROKEN, BATCH_NEWCOMERS };
 
-/* Set `options`, and zero the rest. A driver may read the fields down to `running`. */
+/* Set `options`, and zero the rest. A driver may read the fields down to `rank`. */
 struct rollout {
     struct rollout_options options;
     struct rollout_instance **instances; /* owned; selected or not, sorted by name */
@@ -162,16 +163,16 @@ struct rollout {
     const struct rollout_instance *subject; /* of `status`, or NULL */
     size_t turns;                           /* that have begun */
     size_t running;                         /* turns that have not finished */
+    uint64_t rank;
 
     struct rollout_batch {
         size_t vacancies; /* turns that may still join it */
         enum batch_group group;
     } batch;
     bool polls_unselected; /* because -min-healthy depends on them */
-    uint64_t rank;
-    uint64_t step_began;  /* the wait between two batches */
-    uint64_t fresh_from;  /* the next step needs reports from this time on */
-    uint64_t verified_at; /* the last time that an instance was verified, or 0 */
+    uint64_t step_began;   /* the wait between two batches */
+    uint64_t fresh_from;   /* the next step needs reports from this time on */
+    uint64_t verified_at;  /* the last time that an instance was verified, or 0 */
     uint64_t polled_at;
     struct rollout_instance *departed; /* the last one that has left after its turn */
 };

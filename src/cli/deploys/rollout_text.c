@@ -3,6 +3,7 @@
 
 #include "duration.h"
 #include "readable_text.h"
+#include "release_version.h"
 #include "rollout_batch.h"
 
 /* These are also the keys in the JSON. */
@@ -73,6 +74,8 @@ static bool append_handler_wait(struct buffer *out, const struct rollout *rollou
 {
     const struct rollout_instance *subject = rollout->subject;
     buffer_printf(out, "Waiting for the handler on %s", name);
+    if (rollout->options.is_deploy)
+        return subject->report.running || buffer_append_text(out, ", if it has one");
     if (subject->report.agent == 0)
         return buffer_append_text(out, ", which responds only if it has a handler for the query");
     /* An application that watches all queries keeps the agent from reporting `unhandled`. */
@@ -134,8 +137,16 @@ static bool append_sentence(struct buffer *out, const struct rollout *rollout,
         return buffer_printf(out, "no response from %s within %s (-timeout); %s", name, timeout,
                              subject->report.running ? "its handler is still running"
                              : subject->has_acked    ? "its handler is missing or still running"
-                                                     : "it has not acknowledged the query either");
+                             : rollout->options.is_deploy
+                                 ? "the request may not have reached it"
+                                 : "it has not acknowledged the query either");
     case ROLLOUT_NO_HANDLER:
+        if (rollout->options.is_deploy)
+            return buffer_printf(
+                out,
+                "%s has no deploy handler for %s; run \"serf setup service\" there with "
+                "-deploy=SCRIPT, or add an event handler for query:" DEPLOY_QUERY_PREFIX "%s",
+                name, service, service);
         return buffer_printf(out, "no response from %s, which has no handler for the query", name);
     case ROLLOUT_HANDLER_FAILED:
         return buffer_printf(out, "the handler on %s exited with status %u", name,
@@ -182,8 +193,9 @@ static bool depends_on_checks(enum rollout_status status)
 }
 
 /* A failing instance goes first, so one that no release can repair would stop every rollout. */
-static void append_way_around(struct buffer *out, const struct rollout_instance *instance,
-                              const char *name, const char *service)
+static void append_way_around(struct buffer *out, const struct rollout *rollout,
+                              const struct rollout_instance *instance, const char *name,
+                              const char *service)
 {
     buffer_printf(out,
                   "; %s was already failing before its turn, so if no release is to blame, put it "
@@ -191,6 +203,8 @@ static void append_way_around(struct buffer *out, const struct rollout_instance 
                   name);
     if (instance->before.machine_is_failing)
         buffer_append_text(out, "'" HEALTH_TAG "=^(passing)?$'");
+    else if (rollout->options.is_deploy)
+        buffer_printf(out, "'" SERVICE_TAG_PREFIX "%s=.*passing.*'", service);
     else
         buffer_printf(out, SERVICE_TAG_PREFIX "%s=passing", service);
 }
@@ -210,7 +224,7 @@ static void append_line(struct buffer *out, const struct rollout *rollout,
     if (subject->failure && status != ROLLOUT_NO_HANDLER &&
         subject->before.state == HEALTH_FAILING && subject->phase != TURN_VERIFIED &&
         batch_count_healthy(rollout, subject) > 0)
-        append_way_around(out, subject, buffer_text(&name), service);
+        append_way_around(out, rollout, subject, buffer_text(&name), service);
 }
 
 void rollout_append_status(struct buffer *out, const struct rollout *rollout, const char *service)

@@ -1,4 +1,4 @@
-/* The warnings before a rollout's first turn (see rollout_warnings.h). */
+/* The warnings of a rollout (see rollout_warnings.h). */
 #include "rollout_warnings.h"
 
 #include "advice.h"
@@ -54,4 +54,21 @@ void rollout_warn_about_checks(const struct rollout *rollout, const char *servic
         advise("warning: no check could reveal a failure of %s on %.*s%s, so a broken release may "
                "go unnoticed; give the service a check without discovery_only",
                service, SPAN_PRINT(example), unchecked > 1 ? " and others" : "");
+}
+
+void rollout_warn_about_versions(const struct rollout *rollout)
+{
+    struct span example = SPAN_EMPTY;
+    size_t unknown = 0;
+    for (size_t i = 0; i < rollout->count; i++) {
+        const struct rollout_instance *instance = rollout->instances[i];
+        if (!instance->report.versioned && rollout_outcome(rollout, instance) == OUTCOME_DONE &&
+            unknown++ == 0)
+            example = instance->name;
+    }
+    if (unknown > 0)
+        advise("warning: the version on %.*s%s is unconfirmed; an agent publishes it only with "
+               "cserf 0.9.0 or later, with space in its tags, and after a restart only with a "
+               "snapshot_path",
+               SPAN_PRINT(example), unknown > 1 ? " and others" : "");
 }

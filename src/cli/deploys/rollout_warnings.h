@@ -15,4 +15,7 @@ void rollout_warn_about_filters(const struct responders *members, const struct r
  * turn begins, because it needs the reports. An agent before 0.8.0 does not report this. */
 void rollout_warn_about_checks(const struct rollout *rollout, const char *service);
 
+/* After a deploy, warns about the instances that are done, but do not publish their version. */
+void rollout_warn_about_versions(const struct rollout *rollout);
+
 #endif

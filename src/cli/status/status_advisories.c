@@ -102,7 +102,7 @@ static void write_misplaced_listener(const struct group *group, struct styled_te
     status_write_names(others, NAMES_SHOWN, json_array_size(others), text);
 }
 
-static struct span setting_of(const json_t *entry)
+static struct span name_of(const json_t *entry)
 {
     return span_text(json_string_value(entry));
 }
@@ -111,6 +111,12 @@ static void write_setting(const struct group *group, struct styled_text *text)
 {
     styled_printf(text, STYLE_PLAIN, "to apply %s on ", group->subject);
     write_reporters(group, text);
+}
+
+/* Every member reports the same services, so the line does not name them. */
+static void write_mixed_service(const struct group *group, struct styled_text *text)
+{
+    styled_printf(text, STYLE_WARNING, "of %s; `serf status` lists them", group->subject);
 }
 
 static const struct advisory_kind {
@@ -125,7 +131,8 @@ static const struct advisory_kind {
     {"unreachable", held_down_member, "Unreachable", write_held_down_member, HOLD_DOWN_FIX},
     {"misplaced_listeners", service_of, "Listener", write_misplaced_listener,
      MISPLACED_LISTENER_FIX},
-    {"awaiting_restart", setting_of, "Restart needed", write_setting, NULL},
+    {"awaiting_restart", name_of, "Restart needed", write_setting, NULL},
+    {"mixed_versions", name_of, "Mixed versions", write_mixed_service, MIXED_VERSIONS_FIX},
 };
 
 /* --- merging --- */

@@ -1,5 +1,5 @@
-/* Displays advisories: unreachable members, misplaced listeners, and settings that await a restart.
- * They never affect an exit status. Agents before 0.8.0 report none. */
+/* Displays advisories: unreachable members, misplaced listeners, settings that await a restart, and
+ * mixed versions. They never affect an exit status. Agents before 0.8.0 report none. */
 #ifndef CLI_STATUS_ADVISORIES_H
 #define CLI_STATUS_ADVISORIES_H
 
@@ -12,6 +12,7 @@
     "packet loss."
 #define MISPLACED_LISTENER_FIX                                                                     \
     "Make the service listen on its published address, unless NAT forwards that port."
+#define MIXED_VERSIONS_FIX "To bring all instances to one version, run: serf deploy SERVICE VERSION"
 
 /* Given the array "unreachable" of a report, or NULL, returns the seconds for which a member stays
  * held down. Returns 0 if it is not. */

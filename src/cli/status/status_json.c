@@ -154,6 +154,7 @@ void status_write_json(const struct status_report *report, const struct status_c
         write_members(&json, "unreachable", report, status_is_unreachable);
     write_unless_empty(&json, "misplaced_listeners", report->misplaced_listeners);
     write_unless_empty(&json, "awaiting_restart", report->awaiting_restart);
+    write_unless_empty(&json, "mixed_versions", report->mixed_versions);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

@@ -68,6 +68,7 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     report->verdicts = json_incref(json_object_get(root, "unreachable"));
     report->misplaced_listeners = json_incref(json_object_get(root, "misplaced_listeners"));
     report->awaiting_restart = json_incref(json_object_get(root, "awaiting_restart"));
+    report->mixed_versions = json_incref(json_object_get(root, "mixed_versions"));
     json_decref(root);
     return report->findings || buffer_refuse(error, "malformed response");
 }
@@ -109,6 +110,7 @@ void status_report_fini(struct status_report *report)
     json_decref(report->verdicts);
     json_decref(report->misplaced_listeners);
     json_decref(report->awaiting_restart);
+    json_decref(report->mixed_versions);
 }
 
 bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error)
@@ -169,6 +171,7 @@ void status_next_steps(const struct status_report *report, const struct status_c
          "Restart the failed members, or remove them: serf force-leave -prune NAME"},
         {is_any_held_down(report), HOLD_DOWN_FIX},
         {json_array_size(report->misplaced_listeners) > 0, MISPLACED_LISTENER_FIX},
+        {json_array_size(report->mixed_versions) > 0, MIXED_VERSIONS_FIX},
         {context->keys && keys_differ(context->keys),
          "Some members lack a key: finish the rotation (serf keys -list)"},
         {context->keys && context->keys->responded < context->keys->members,

@@ -195,6 +195,28 @@ static void write_list(const struct status_report *report, uint64_t now, const c
     }
 }
 
+static void write_versions(const json_t *service, struct styled_text *text)
+{
+    const char *detail = json_string_value(json_object_get(service, "version_detail"));
+    bool is_mixed = json_is_true(json_object_get(service, "mixed_versions"));
+    const json_t *deploy;
+    size_t i;
+    if (!detail)
+        return;
+    styled_column(text, ADDRESS_COLUMN);
+    styled_put(text, is_mixed ? STYLE_WARNING : STYLE_PLAIN,
+               span_text(is_mixed ? "mixed versions: " : "version "));
+    styled_put(text, STYLE_PLAIN, span_text(detail));
+    styled_end_line(text);
+    json_array_foreach (json_object_get(service, "deploys"), i, deploy) {
+        styled_column(text, ADDRESS_COLUMN);
+        styled_printf(text, STYLE_PLAIN, "deploying %s, started on %s",
+                      text_or_empty(json_string_value(json_object_get(deploy, "version"))),
+                      text_or_empty(json_string_value(json_object_get(deploy, "member"))));
+        styled_end_line(text);
+    }
+}
+
 static void write_service(const json_t *service, struct styled_text *text)
 {
     struct span state = span_text(json_string_value(json_object_get(service, "state")));
@@ -215,6 +237,7 @@ static void write_service(const json_t *service, struct styled_text *text)
     styled_put(text, STYLE_PLAIN, span_text(instances > 0 && detail.size > 0 ? "; " : ""));
     styled_put(text, instances > 0 ? STYLE_PLAIN : style, detail);
     styled_end_line(text);
+    write_versions(service, text);
 }
 
 static void write_listener(const json_t *listener, struct styled_text *text)

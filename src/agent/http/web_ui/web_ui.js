@@ -393,13 +393,17 @@ function drawFacts() {
 
 const CARDS = {down: "failed", degraded: "unhealthy", maintenance: "maintenance", healthy: "alive"};
 
+const versionLines = ({version_detail: detail, mixed_versions: mixed, deploys}) => !deploys ? [] : [
+  make("span", mixed ? "version mixed" : "version quiet", (mixed ? "Mixed versions: " : "") + detail),
+  ...deploys.map(({version, member}) => make("span", "version deploying", `Deploying ${version}, started on ${member}`))];
+
 function drawServices() {
   $("services").hidden = services.length === 0;
   setText($("services-note"), services.length > SERVICES ? `${SERVICES} of ${number(services.length)}, the least healthy first` : "");
-  update($("service-list"), services.slice(0, SERVICES).map(({name, state, instances, healthy, detail}) =>
+  update($("service-list"), services.slice(0, SERVICES).map(({name, state, instances, healthy, detail, ...release}) =>
     data(filterButton(`svc:${name}=*`, "card", mark(CARDS[state], make("b", "name", name)),
       make("span", "", instances ? `${number(healthy)} of ${number(instances)} healthy` : detail),
-      make("span", "quiet", instances ? detail : "")), {card: CARDS[state]})));
+      make("span", "quiet", instances ? detail : ""), ...versionLines(release)), {card: CARDS[state]})));
 }
 
 const JOB_CARDS = {"no-runner": "failed", failing: "failed", degraded: "unhealthy", running: "alive"};

@@ -261,8 +261,8 @@ TEST_F(a_key_mismatch_comes_before_the_failure_that_it_causes, NULL, tear_down)
 TEST_F(each_unsaved_state_file_is_an_urgent_finding, NULL, tear_down)
 {
     make_cluster(3, 0);
-    static const char *const files[] = {"keyring file", "tags file", "snapshot",
-                                        "maintenance file"};
+    static const char *const files[] = {"keyring file", "tags file", "snapshot", "maintenance file",
+                                        "versions file"};
     for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++) {
         char what[64];
         local = (struct local_health){0};

@@ -1,0 +1,34 @@
+/* The version that `serf deploy` has last installed for each local service.
+ *
+ * The versions have a file of their own next to the snapshot, which older agents ignore. They are
+ * only information, so a change takes effect even if it cannot be saved, and a damaged file does not
+ * keep the agent from starting. */
+#ifndef AGENT_DEPLOYED_VERSIONS_H
+#define AGENT_DEPLOYED_VERSIONS_H
+
+#include "state_file.h"
+
+struct deployed_versions {
+    struct text_map by_service; /* under the name that the service's tag has */
+    char *path;                 /* owned; NULL if the versions last only until the agent exits */
+    struct state_file *file;    /* NULL without a path, and with -check-config */
+};
+
+/* Loads the saved versions into a zeroed struct, which must not move afterward. Returns false if
+ * memory runs out. Call deployed_versions_fini in either case. */
+bool deployed_versions_init(struct deployed_versions *versions, struct loop *loop,
+                            struct agent_log *log, const struct agent_config *settings);
+
+/* Waits for unsaved changes until `deadline` (loop_now time). Accepts a zeroed struct. */
+void deployed_versions_fini(struct deployed_versions *versions, uint64_t deadline);
+
+/* Sets a service's version, or forgets it if `version` is empty. Unless `done` is NULL, it is called
+ * once the change is saved, or the disk has failed or is too slow; that may be before this returns. */
+void deployed_versions_set(struct deployed_versions *versions, struct span service,
+                           struct span version, node_done *done, void *context);
+
+/* Forgets the versions of services that `tags` does not declare. Anything may be installed while a
+ * service is gone, so it comes back without a version. */
+void deployed_versions_prune(struct deployed_versions *versions, const struct text_map *tags);
+
+#endif
