@@ -1,12 +1,14 @@
 """`serf deploy`, and the versions that it leaves behind. test_rollouts.py covers the promises of the rollout itself."""
 
 import json
+import shutil
 import subprocess
 
 import pytest
 
 from agents import OURS, SERF, TIMEOUT_S, run, wait_until
 from deploy_site import PAUSE, ROLLING, Site
+from manual import code_block
 from previous import previous_release
 from rpc import RpcClient
 
@@ -129,6 +131,24 @@ def test_a_deploy_leaves_no_tag_on_a_hashicorp_agent(cluster):
     sender = cluster.agent(SERF, "old", profile="local", join=[single(cluster, "query:deploy-web=cat")])
     cluster.wait_all_alive()
     assert "Output from a: v2" in sender.cli(*DEPLOY, "v2", program=OURS) and not sender.members()["old"]["tags"]
+
+
+@pytest.mark.parametrize("page, query", [("deploys.md", "deploy-web"), ("maintenance.md", "reboot"),
+                                         *(("databases.md", f"restart-{name}") for name in ("etcd", "redis", "postgres"))])
+def test_the_handlers_of_the_manual_act_only_in_a_rollout(cluster, tmp_path, page, query):
+    programs = dict.fromkeys(("serf", "systemctl", "redis-cli"), f"#!/bin/sh\n: >{tmp_path}/acted")
+    for name, text in {**programs, "restart-redis": code_block("databases.md", "sentinel failover")}.items():
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    for name in "timeout", "grep":
+        (tmp_path / name).symlink_to(shutil.which(name))
+    handlers = json.loads(code_block(page, f"query:{query}=").replace("/usr/local/bin", str(tmp_path)))["event_handlers"]
+    agent = cluster.prepare(OURS, "a", config={"services": {"web": 80}, "event_handlers": handlers})
+    agent.variables = {"PATH": str(tmp_path)}  # The real systemctl is out of reach.
+    done = agent.start().run("query", "-service=web", "-until-complete", f"-timeout={TIMEOUT_S}s", query)
+    assert done.returncode == 1 and "SERF_ROLLOUT" in done.stderr and not (tmp_path / "acted").exists()
+    agent.cli(*ROLLING, *QUICK, query)
+    assert (tmp_path / "acted").exists()
 
 
 # --- a deploy in progress ---

@@ -1,10 +1,11 @@
-"""Follows the recipes for databases in docs/deploys.md with real etcd and Redis, while a client keeps writing.
+"""Follows the recipes for databases in docs/databases.md with real etcd, Redis and Patroni, while a client keeps writing.
 
 The agents' configuration, the handlers and the commands come from that page. The test stands in for systemd, and keeps
 each server down until the client has written without it, so a restart that stops the database cannot go unnoticed."""
 
 import base64
 import contextlib
+import glob
 import itertools
 import json
 import os
@@ -12,6 +13,7 @@ import re
 import shutil
 import socket
 import subprocess
+import tempfile
 import threading
 import urllib.request
 
@@ -33,7 +35,15 @@ while [ -e "{directory}/$SERF_SELF_NAME.restart" ]; do sleep 0.1; done
 """
 
 
-class Etcd:
+class Database:
+    def recipe(self):
+        return code_block("databases.md", f"query:{self.query}=")
+
+    def broken_command(self, site, machine):
+        return [*self.command(site, machine), "--no-such-option"]
+
+
+class Etcd(Database):
     program, unit, service, query = "etcd", "etcd", "etcd", "restart-etcd"
 
     @staticmethod
@@ -61,12 +71,12 @@ class Etcd:
         return {base64.b64decode(pair["key"]).decode() for pair in self.call(host, "range", key="0", range_end="a")["kvs"]}
 
 
-class Redis:
+class Redis(Database):
     program, unit, service, query = "redis-server", "redis-server", "primary", "restart-redis"
 
     def install(self, site):
         primary, *replicas = site.machines.values()
-        site.write_program("restart-redis", code_block("deploys.md", "sentinel failover"))
+        site.write_program("restart-redis", code_block("databases.md", "sentinel failover"))
         for machine in primary, *replicas:
             role = "" if machine is primary else f"replicaof {primary.host} 6379\n"
             (site.directory / f"{machine.name}.conf").write_text(f"protected-mode no\ndbfilename {machine.name}.rdb\n{role}")
@@ -97,6 +107,64 @@ class Redis:
     @staticmethod
     def keys(host):
         return set(subprocess.check_output(["redis-cli", "-h", host, "keys", "*"], text=True, timeout=TIMEOUT_S).split())
+
+
+class Patroni(Database):
+    """Its broken release starts and passes /health, but cannot replicate."""
+    program, unit, service, query = "patroni", "patroni", "primary", "restart-postgres"
+
+    def recipe(self):
+        return json.dumps({**json.loads(code_block("databases.md", "8008/primary")), **json.loads(super().recipe())})
+
+    def install(self, site):
+        self.directory = site.cleanup.enter_context(tempfile.TemporaryDirectory())
+        try:
+            shutil.chown(self.directory, "postgres")
+        except OSError:
+            pytest.skip("running PostgreSQL as its own user needs root")
+        url, primary = f"http://{site.sender.host}:2379", site.machines["db-1"].host
+        site.spawn(site.sender, "etcd", f"--listen-client-urls={url}", f"--advertise-client-urls={url}")
+
+        def count_replicas():
+            with contextlib.suppress(ConnectionError):
+                return len(self.sql(primary, "select pid from pg_stat_replication where flush_lsn is not null"))
+        for replicas, machine in enumerate(site.machines.values()):
+            site.start_server(machine)
+            wait_until(lambda replicas=replicas: count_replicas() == replicas, f"{machine} has started", timeout_after(30))
+        self.sql(primary, "create user monitor in role pg_monitor; create table writes (key text)")
+
+    def command(self, site, machine, password="right"):
+        data = f"{self.directory}/{machine.name}"
+        settings = {
+            "scope": "test", "name": machine.name, "etcd3": {"host": f"{site.sender.host}:2379"}, "bootstrap": {"dcs": {}},
+            "watchdog": {"mode": "off"}, "restapi": {"listen": "0.0.0.0:8008", "connect_address": f"{machine.host}:8008"},
+            "postgresql": {
+                "listen": "0.0.0.0:5432", "connect_address": f"{machine.host}:5432", "data_dir": data, "pgpass": f"{data}.pgpass",
+                "bin_dir": max(glob.glob("/usr/lib/postgresql/*/bin")), "basebackup": [{"checkpoint": "fast"}],
+                "parameters": {"unix_socket_directories": "", "shared_buffers": "16MB"},
+                "pg_hba": ["host all all all trust", "host replication all 127.0.0.1/32 trust", "host replication all all md5"],
+                "authentication": {"superuser": {"username": "postgres"},
+                                   "replication": {"username": "replica", "password": password}}}}
+        return ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--pdeathsig=TERM",
+                "env", "-C", self.directory, f"PATRONI_CONFIGURATION={json.dumps(settings)}", "patroni"]
+
+    def broken_command(self, site, machine):
+        return self.command(site, machine, "mistyped")
+
+    @staticmethod
+    def sql(host, text):
+        psql = max(glob.glob("/usr/lib/postgresql/*/bin/psql"))
+        done = subprocess.run([psql, "-h", host, "-U", "postgres", "-Atc", text], capture_output=True, text=True, check=False,
+                              timeout=TIMEOUT_S)
+        if done.returncode != 0:
+            raise ConnectionError(done.stderr)
+        return done.stdout.split()
+
+    def write(self, host, key):
+        self.sql(host, f"insert into writes values ({key})")
+
+    def keys(self, host):
+        return set(self.sql(host, "select key from writes"))
 
 
 class Client(threading.Thread):
@@ -135,14 +203,14 @@ class Site:
 
     def __init__(self, cluster, database, cleanup):
         self.directory, self.database, self.cleanup = cluster.directory, database, cleanup
-        self.servers, self.restarts, self.release_starts = {}, [], True
+        self.servers, self.restarts, self.release_works = {}, [], True
         self.programs = self.directory / "bin"
         self.programs.mkdir()
         (self.programs / "serf").symlink_to(OURS.path)
         self.write_program("systemctl", SYSTEMCTL.format(unit=database.unit, directory=self.directory))
         self.path = f"{self.programs}:{os.environ['PATH']}"
         self.sender = cluster.agent(OURS, "app", config={"dns_addr": ":7375", "failover_time": "500ms"})
-        recipe = json.loads(code_block("deploys.md", f"query:{database.query}=").replace("/usr/local/bin", str(self.programs)))
+        recipe = json.loads(database.recipe().replace("/usr/local/bin", str(self.programs)))
         self.machines = {name: cluster.prepare(OURS, name, join=[self.sender], config={"failover_time": "500ms", **recipe})
                          for name in NAMES}
         database.install(self)
@@ -165,12 +233,12 @@ class Site:
             process = subprocess.Popen([*machine.launcher, "setpriv", "--pdeathsig=KILL", *command], cwd=self.directory,
                                        stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.cleanup.callback(process.wait)
-        self.cleanup.callback(process.kill)
+        self.cleanup.callback(process.terminate if "patroni" in command else process.kill)  # PostgreSQL would outlive it
         return process
 
     def start_server(self, machine):
-        fault = [] if self.release_starts else ["--no-such-option"]
-        self.servers[machine.name] = self.spawn(machine, *self.database.command(self, machine), *fault)
+        command = self.database.command if self.release_works else self.database.broken_command
+        self.servers[machine.name] = self.spawn(machine, *command(self, machine))
 
     def stop_server(self, name):
         self.servers[name].terminate()
@@ -186,7 +254,7 @@ class Site:
 
     def roll(self):
         """Types the page's command. Returns its status, the servers that it restarted, and its output."""
-        command = code_block("deploys.md", f" {self.database.query}\n").removeprefix("$ ")
+        command = code_block("databases.md", f" {self.database.query}\n").removeprefix("$ ")
         output, self.restarts = self.directory / "rollout.log", []
         with open(output, "wb") as log:
             shell = subprocess.Popen([*self.sender.launcher, "sh", "-c", command], stdout=log, stderr=log,
@@ -207,7 +275,7 @@ class Site:
         assert not set(acknowledged) - self.database.keys(self.client.hosts()[0])
 
 
-@pytest.fixture(params=[Etcd, Redis], ids=["etcd", "redis"])
+@pytest.fixture(params=[Etcd, Redis, Patroni], ids=["etcd", "redis", "patroni"])
 def site(request, cluster):
     if not shutil.which(request.param.program):
         pytest.skip(f"{request.param.program} is not installed: tools/install-packages slow-test")
@@ -216,18 +284,27 @@ def site(request, cluster):
 
 
 def test_a_broken_release_reaches_one_server_and_a_good_one_reaches_all(site):
-    has_primary = isinstance(site.database, Redis)
+    has_primary = site.database.service == "primary"
     order = ["db-2", "db-3", "db-1"] if has_primary else list(NAMES)
-    site.release_starts = False
+    site.release_works = False
     status, restarts, output = site.roll()
     assert (status, restarts) == (1, order[:1]) and f"Failed: {order[0]}\n" in output
 
-    site.release_starts = True
+    site.release_works = True
     assert site.roll()[:2] == (0, order)
     site.assert_no_write_is_lost()
     if has_primary:
-        failovers = re.findall(r"\+promoted-slave", "".join(log.read_text() for log in site.directory.glob("*.server.log")))
+        failovers = re.findall(r"\+promoted-slave|received promote request",
+                               "".join(log.read_text() for log in site.directory.glob("*.server.log")))
         assert len(failovers) == 1 and site.machines["db-1"].host not in site.client.hosts()
+
+
+@pytest.mark.parametrize("site", [Redis], indirect=True)
+def test_a_second_run_restarts_the_new_primary_last(site):
+    assert site.roll()[0] == 0
+    primary, = (name for name, machine in site.machines.items() if machine.host in site.client.hosts())
+    assert primary != "db-1" and site.roll()[:2] == (0, [*(name for name in NAMES if name != primary), primary])
+    site.assert_no_write_is_lost()
 
 
 def test_no_healthy_server_is_restarted_while_a_machine_is_down(site):

@@ -39,7 +39,7 @@ class WebMachine:
         return f"kill -HUP $(cat {self.pid_file}); sleep 0.3"
 
     def agent_config(self, serf: str, **check: object) -> dict[str, object]:
-        """Declares the service, and handles the query `deploy` as docs/deploys.md does."""
+        """Declares the service, and handles the query `deploy` with a drained restart."""
         drain = f"{serf} maint -rpc-addr={self.host}:{RPC_PORT} -service=web"
         return {"failover_time": "500ms", "services": {"web": {"port": PORT, "check": {"url": self.url, **check}}},
                 "event_handlers": [f"query:deploy={drain} -run='{self.restart_command}'"]}
