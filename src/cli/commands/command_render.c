@@ -87,6 +87,7 @@ struct rendering {
     struct agent_view view;
     enum member_list_state kept_for; /* why the last update left the file alone, if it did */
     bool was_current;                /* the last update found nothing to write or run */
+    bool knows_instances;            /* see has_forgotten_instances; reset with the connection */
 };
 
 /* --- the template --- */
@@ -179,6 +180,18 @@ static bool must_keep_file(const struct rendering *rendering)
            !(rendering->options->once && rendered_file_is_device(&rendering->file));
 }
 
+/* A restarted agent does not know the members that had left before, whose instances fallback= is
+ * meant to keep. Until it lists any instance, the file is therefore the better source. An edited
+ * template is still applied. */
+static bool has_forgotten_instances(struct rendering *rendering, struct span contents)
+{
+    rendering->knows_instances =
+        rendering->knows_instances ||
+        !member_template_lacks_instances(rendering->template, &rendering->view.list);
+    return !rendering->knows_instances &&
+           rendered_file_would_only_lose_lines(&rendering->file, contents, RENDERED_SIZE_MAX);
+}
+
 static bool write_file(struct rendering *rendering, struct buffer *error)
 {
     const struct render_options *options = rendering->options;
@@ -192,6 +205,9 @@ static bool write_file(struct rendering *rendering, struct buffer *error)
         advise("the default escaping has replaced characters with _ in %s; use -escape=text to "
                "keep them, or -escape=word to silence this warning",
                buffer_text(&altered));
+    if (has_forgotten_instances(rendering, buffer_span(&contents)))
+        return buffer_refuse(error, "the file stays as it is: the agent knows no instance yet; if "
+                                    "they are gone for good, delete the file");
     enum rendered_result result =
         rendered_file_update(&rendering->file, buffer_span(&contents), error);
     rendering->was_current = result == RENDERED_SAME;
@@ -252,6 +268,7 @@ static void disconnect(struct rendering *rendering)
 {
     rpc_client_free(rendering->client);
     rendering->client = NULL;
+    rendering->knows_instances = false;
 }
 
 static uint64_t pause_after_update(const struct rendering *rendering)

@@ -114,6 +114,36 @@ static bool add_services(struct member_index *index, const struct rpc_member *me
     return true;
 }
 
+/* Returns whether an instance fails its check or has lost its agent to a graceful leave, and
+ * nothing else speaks against it. `own_state` is that of its tag, because a failing machine would
+ * hide that it is on standby. */
+static bool is_fallback(const struct rpc_member *member, enum health_state machine_state,
+                        enum health_state own_state)
+{
+    if (machine_state == HEALTH_MAINTENANCE || own_state == HEALTH_MAINTENANCE ||
+        own_state == HEALTH_STANDBY || member->unreachable)
+        return false;
+    if (member_is_alive(member))
+        return machine_state == HEALTH_FAILING || own_state == HEALTH_FAILING;
+    return span_equal_text(member->status, "leaving") || span_equal_text(member->status, "left");
+}
+
+static bool add_fallbacks(struct member_index *index, const struct rpc_member *member,
+                          size_t position)
+{
+    struct member_health health = member_health_of(member);
+    struct span key, value;
+    struct service service;
+    while (tag_reader_next(&health.tags, &key, &value)) {
+        if (!service_tag_parse(key, value, &service))
+            continue;
+        const struct index_entry entry = {FIELD_FALLBACK, SPAN_EMPTY, service.name, position};
+        if (is_fallback(member, health.state, service.state) && !add_entry(index, entry))
+            return false;
+    }
+    return true;
+}
+
 /* A malformed tag map can repeat a key, but next_unlisted relies on distinct entries. */
 static void sort_and_deduplicate(struct member_index *index)
 {
@@ -134,7 +164,8 @@ bool member_index_init(struct member_index *index, const struct member_list *lis
     if (!add_fields(index, list))
         return false;
     for (size_t i = 0; i < list->count; i++)
-        if (!add_tags(index, &list->members[i], i) || !add_services(index, &list->members[i], i))
+        if (!add_tags(index, &list->members[i], i) || !add_services(index, &list->members[i], i) ||
+            !add_fallbacks(index, &list->members[i], i))
             return false;
     sort_and_deduplicate(index);
     return true;

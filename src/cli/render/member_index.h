@@ -18,12 +18,13 @@ enum member_field {
     FIELD_TAG,
     FIELD_SERVICE,  /* has a value for each healthy service */
     FIELD_DECLARES, /* has a value for each service, in any state */
+    FIELD_FALLBACK, /* has a value for each service that is unhealthy, but may still answer */
 };
 
 /* Returns whether the field's values are service names, which are compared regardless of case. */
 static inline bool member_field_is_service(enum member_field field)
 {
-    return field == FIELD_SERVICE || field == FIELD_DECLARES;
+    return field == FIELD_SERVICE || field == FIELD_DECLARES || field == FIELD_FALLBACK;
 }
 
 /* Appends the unescaped value of a field before FIELD_TAG. */

@@ -36,6 +36,8 @@ struct part {
     enum member_field field; /* of a PART_VALUE */
     struct span text;        /* the literal of a PART_TEXT, a tag's key or a service's name */
     struct span fallback;    /* the value for members without the tag or the port */
+    uint16_t weight_max;     /* what a PART_SERVICE_WEIGHT is scaled down to, or 0 */
+    uint16_t largest_weight; /* in its block, as last rendered; 0 without weight_max */
     bool reported;           /* as altered by the escaping */
     /* The conditions of a PART_EACH, as a range of the template's array. */
     size_t first_condition, condition_count;
@@ -78,6 +80,8 @@ static bool parse_condition(struct span word, struct member_condition *condition
         condition->field = FIELD_SERVICE;
     else if (span_equal_text(name, "declares"))
         condition->field = FIELD_DECLARES;
+    else if (span_equal_text(name, "fallback"))
+        condition->field = FIELD_FALLBACK;
     else
         return parse_field(name, &condition->field, &condition->key);
     return true;
@@ -132,6 +136,11 @@ static const char *validate_value(enum member_field field, struct span value)
     return "is not a member status; expected alive, leaving, left or failed";
 }
 
+static bool selects_fallbacks(const struct member_condition *condition)
+{
+    return condition->field == FIELD_FALLBACK && !condition->negated;
+}
+
 static bool add_condition(struct template_reader *reader, struct member_condition condition)
 {
     struct member_template *template = reader->template;
@@ -140,8 +149,8 @@ static bool add_condition(struct template_reader *reader, struct member_conditio
            buffer_refuse(reader->error, "out of memory");
 }
 
-/* Parses the conditions of the block that `each` opens. Without a condition on the status, a block
- * selects live members only. */
+/* Parses the conditions of the block that `each` opens. Without a condition that covers the status,
+ * a block selects live members only. */
 static bool read_conditions(struct template_reader *reader, struct part *each)
 {
     const struct member_condition alive = {.field = FIELD_STATUS, .value = span_text("alive")};
@@ -153,15 +162,16 @@ static bool read_conditions(struct template_reader *reader, struct part *each)
     for (struct span rest = each->text, word; (word = take_word(&rest)).size > 0;) {
         struct member_condition condition;
         if (!parse_condition(word, &condition))
-            return refuse(reader, word,
-                          "is not a valid condition; expected status=alive, service=NAME, "
-                          "declares=NAME, tag.KEY=VALUE or name!=VALUE, without spaces");
+            return refuse(
+                reader, word,
+                "is not a valid condition; expected status=alive, service=NAME, "
+                "declares=NAME, fallback=NAME, tag.KEY=VALUE or name!=VALUE, without spaces");
         const char *fault = validate_value(condition.field, condition.value);
         if (fault)
             return refuse(reader, word, fault);
         if (!add_condition(reader, condition))
             return false;
-        has_status = has_status || condition.field == FIELD_STATUS;
+        has_status = has_status || condition.field == FIELD_STATUS || selects_fallbacks(&condition);
         if (member_field_is_service(condition.field) && !condition.negated &&
             !reader->block_service.size)
             reader->block_service = condition.value;
@@ -233,6 +243,40 @@ static enum part_kind find_placeholder(struct span word)
                                                      : PART_VALUE;
 }
 
+/* Parses the "max 256" of {{service.weight max 256}}. */
+static bool parse_weight_max(struct span text, uint16_t *weight_max)
+{
+    uint32_t value = 0;
+    if (!span_equal_text(take_word(&text), "max"))
+        return false;
+    text = span_trim_start(text, whitespace);
+    for (size_t i = 0; i < text.size; i++) {
+        unsigned digit = digit_value(text.data[i]);
+        value = value * 10 + digit;
+        if (digit > 9 || value > UINT16_MAX)
+            return false;
+    }
+    *weight_max = (uint16_t)value;
+    return value > 0;
+}
+
+/* Parses what follows the name of a placeholder. */
+static bool read_argument(const struct template_reader *reader, struct part *part, struct span rest)
+{
+    if (part->kind == PART_SERVICE_WEIGHT && span_starts_with(rest, "max"))
+        return parse_weight_max(rest, &part->weight_max) ||
+               refuse(reader, rest,
+                      "needs a number from 1 to 65535, as in {{service.weight max 256}}");
+    bool has_fallback = part->field == FIELD_TAG || part->kind == PART_SERVICE_PORT;
+    if (has_fallback && span_equal_text(take_word(&rest), "or"))
+        part->fallback = span_trim_start(rest, whitespace);
+    else if (rest.size > 0)
+        return refuse(reader, rest,
+                      "is unexpected; only a tag or service.port can have a default, as in "
+                      "{{tag.KEY or VALUE}}");
+    return true;
+}
+
 /* `after` is the text that follows the placeholder. */
 static bool read_placeholder(struct template_reader *reader, struct span word, struct span rest,
                              struct span after)
@@ -260,14 +304,7 @@ static bool read_placeholder(struct template_reader *reader, struct span word, s
                                 byte_is_one_of(after.data[1], "0123456789{");
     if (is_suspect && reader->template->gossip_port_line == 0)
         reader->template->gossip_port_line = reader->line;
-    bool has_fallback = part.field == FIELD_TAG || part.kind == PART_SERVICE_PORT;
-    if (rest.size > 0 && has_fallback && span_equal_text(take_word(&rest), "or"))
-        part.fallback = span_trim_start(rest, whitespace);
-    else if (rest.size > 0)
-        return refuse(reader, rest,
-                      "is unexpected; only a tag or service.port can have a default, as in "
-                      "{{tag.KEY or VALUE}}");
-    return add(reader, part);
+    return read_argument(reader, &part, rest) && add(reader, part);
 }
 
 /* Adds a directive, after checking that it is allowed at this point. */
@@ -405,6 +442,24 @@ void member_template_advise(const struct member_template *template, const char *
                name, template->gossip_port_line);
 }
 
+bool member_template_lacks_instances(const struct member_template *template,
+                                     const struct member_list *list)
+{
+    bool has_fallbacks = false;
+    for (size_t i = 0; i < template->condition_count; i++) {
+        if (!selects_fallbacks(&template->conditions[i]))
+            continue;
+        has_fallbacks = true;
+        for (size_t j = 0; j < list->count; j++) {
+            struct member_health health = member_health_of(&list->members[j]);
+            struct service service;
+            if (member_health_find_service(&health, template->conditions[i].value, &service))
+                return false;
+        }
+    }
+    return has_fallbacks;
+}
+
 void member_template_free(struct member_template *template)
 {
     if (!template)
@@ -449,16 +504,33 @@ static void append_value(struct buffer *out, const struct rpc_member *member,
         buffer_append_span(out, part->fallback); /* written by the template's author */
 }
 
-static void append_service_number(struct buffer *out, const struct rpc_member *member,
-                                  const struct part *part)
+/* Returns the service that a placeholder refers to, which its block has selected. */
+static struct service service_of(const struct rpc_member *member, const struct part *part)
 {
     struct member_health health = member_health_of(member);
     struct service service = {0};
-    member_health_find_service(&health, part->text, &service); /* the block has selected it */
-    if (part->kind == PART_SERVICE_PORT && service.port == 0 && part->fallback.size > 0)
+    member_health_find_service(&health, part->text, &service);
+    return service;
+}
+
+/* Rounds up, because a weight of 0 would disable the instance. */
+static unsigned scaled_weight(unsigned weight, const struct part *part)
+{
+    if (part->largest_weight <= part->weight_max)
+        return weight;
+    return (weight * part->weight_max + part->largest_weight - 1) / part->largest_weight;
+}
+
+static void append_service_number(struct buffer *out, const struct rpc_member *member,
+                                  const struct part *part)
+{
+    struct service service = service_of(member, part);
+    if (part->kind == PART_SERVICE_WEIGHT)
+        buffer_printf(out, "%u", scaled_weight(service.weight, part));
+    else if (service.port == 0 && part->fallback.size > 0)
         buffer_append_span(out, part->fallback);
     else
-        buffer_printf(out, "%u", part->kind == PART_SERVICE_PORT ? service.port : service.weight);
+        buffer_printf(out, "%u", service.port);
 }
 
 /* --- rendering --- */
@@ -544,6 +616,21 @@ static bool has_fit_member(const struct rendering *rendering,
     }
 }
 
+static uint16_t largest_weight(const struct rendering *rendering, const struct part *block,
+                               const struct part *part)
+{
+    const struct member_condition *conditions =
+        &rendering->template->conditions[block->first_condition];
+    uint16_t largest = 0;
+    for (size_t i = 0;; i++) {
+        i = member_index_next(rendering->index, conditions, block->condition_count, i);
+        if (i == rendering->list->count)
+            return largest;
+        uint16_t weight = service_of(&rendering->list->members[i], part).weight;
+        largest = weight > largest ? weight : largest;
+    }
+}
+
 /* Writes the block whose {{each}} is at position `each`. Returns the position after its {{end}}. */
 static size_t write_block(const struct rendering *rendering, size_t each)
 {
@@ -560,6 +647,9 @@ static size_t write_block(const struct rendering *rendering, size_t each)
     bool steers_traffic = selects_service(conditions, block->condition_count);
     bool any_is_fit =
         steers_traffic && has_fit_member(rendering, conditions, block->condition_count);
+    for (struct part *part = &template->parts[each]; part < &template->parts[other]; part++)
+        if (part->weight_max > 0)
+            part->largest_weight = largest_weight(rendering, block, part);
     size_t written = 0;
     for (size_t i = 0; !rendering->out->failed && !(is_empty && written > 0); i++) {
         i = member_index_next(rendering->index, conditions, block->condition_count, i);

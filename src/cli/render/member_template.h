@@ -40,6 +40,11 @@ void member_template_free(struct member_template *template);
  * `name` says where the template comes from. */
 void member_template_advise(const struct member_template *template, const char *name);
 
+/* Returns true if the template has fallback= conditions, and no member of the list declares any of
+ * their services, in any state. */
+bool member_template_lacks_instances(const struct member_template *template,
+                                     const struct member_list *list);
+
 /* Appends the output for the members, in the order of the list. Returns false if memory runs out or
  * the output exceeds the maximum size of `out`.
  *

@@ -4,6 +4,7 @@
 #include "duration.h"
 #include "files.h"
 #include "shell_command.h"
+#include "words.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -157,6 +158,22 @@ static bool has_contents(const struct rendered_file *file, struct span contents)
     if (is_device(file->path))
         return span_equal(buffer_span(&file->printed), contents);
     return file_read(file->path, &old, IGNORED_ERROR) && span_equal(buffer_span(&old), contents);
+}
+
+bool rendered_file_would_only_lose_lines(const struct rendered_file *file, struct span contents,
+                                         size_t size_max)
+{
+    BUFFER(old, size_max);
+    if (is_device(file->path) || !file_read(file->path, &old, IGNORED_ERROR) ||
+        old.size <= contents.size)
+        return false;
+    struct span rest = buffer_span(&old), wanted, line;
+    while (take_line(&contents, &wanted))
+        do {
+            if (!take_line(&rest, &line))
+                return false;
+        } while (!span_equal(line, wanted));
+    return true;
 }
 
 /* --- retrying -run --- */

@@ -40,6 +40,11 @@ bool rendered_file_is_device(const struct rendered_file *file);
 /* Returns true if there are contents that an update would replace. */
 bool rendered_file_exists(const struct rendered_file *file);
 
+/* Returns true if `contents` are those of the regular file, less at least one line. A file of more
+ * than `size_max` bytes is not examined. */
+bool rendered_file_would_only_lose_lines(const struct rendered_file *file, struct span contents,
+                                         size_t size_max);
+
 /* Installs handlers for SIGINT and SIGTERM that stop a running command, remove the temporary copy
  * and exit. If `is_done`, a signal is the normal way to stop and the status is 0. Otherwise it is 128 plus the signal number,
  * as a shell reports it. */

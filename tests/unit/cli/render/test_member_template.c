@@ -283,3 +283,75 @@ TEST(each_block_by_service_omits_unreachable_members_unless_it_would_be_empty)
     assert_string_equal(buffer_text(&out), "1b a ab ab ab");
     member_template_free(template);
 }
+
+static void assert_list_renders(const char *text, struct rpc_member *members, size_t count,
+                                const char *wanted)
+{
+    const struct member_list list = {.members = members, .count = count};
+    BUFFER(out, 4096);
+    struct member_template *template = member_template_new(span_text(text), NULL, IGNORED_ERROR);
+    assert_non_null(template);
+    assert_true(member_template_render(template, &list, ESCAPE_WORD, &out, NULL));
+    member_template_free(template);
+    assert_string_equal(buffer_text(&out), wanted);
+}
+
+/* Returns a member with the tag svc:web=SERVICE, and a tag KEY=failing. */
+static struct rpc_member instance_of(char tags[64], const char *status, const char *service,
+                                     const char *key)
+{
+    snprintf(tags, 64, "\x82\xa7svc:web%c%s%c%s\xa7%s", 0xa0 + (int)strlen(service), service,
+             0xa0 + (int)strlen(key), key, "failing");
+    return (struct rpc_member){.status = span_text(status), .tags = span_text(tags)};
+}
+
+TEST(fallback_selects_only_instances_that_fail_a_check_or_whose_agent_has_left)
+{
+    static const struct {
+        const char *status, *service, *key, *wanted;
+    } rows[] = {
+        {"alive", "80:failing", "other", "80"},   {"alive", "80:passing", "health", "80"},
+        {"leaving", "80:passing", "other", "80"}, {"left", "80:passing", "other", "80"},
+        {"left", "80:failing", "other", "80"},    {"alive", "80:passing", "other", ""},
+        {"alive", "80:maint", "other", ""},       {"alive", "80:failing", "serf:maint", ""},
+        {"alive", "80:standby", "other", ""},     {"alive", "80:standby", "health", ""},
+        {"left", "80:maint", "other", ""},        {"left", "80:passing", "serf:maint", ""},
+        {"left", "80:standby", "other", ""},      {"failed", "80:passing", "other", ""},
+        {"failed", "80:failing", "other", ""},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        char tags[64];
+        struct rpc_member member = instance_of(tags, rows[i].status, rows[i].service, rows[i].key);
+        assert_list_renders("{{each fallback=WEB}}{{service.port}}{{end}}", &member, 1,
+                            rows[i].wanted);
+        assert_list_renders("{{each fallback=db}}x{{end}}", &member, 1, "");
+        member.unreachable = true;
+        assert_list_renders("{{each fallback=web}}x{{end}}", &member, 1, "");
+    }
+}
+
+TEST(weights_are_scaled_only_if_one_in_the_block_exceeds_the_maximum)
+{
+    static const char text[] =
+        "{{each service=web}}{{service.weight max 256}}/{{service.weight}} {{end}}";
+    char tags[4][64];
+    struct rpc_member members[] = {instance_of(tags[0], "alive", "80:failing:65535", "other"),
+                                   instance_of(tags[1], "alive", "80:passing", "other"),
+                                   instance_of(tags[2], "alive", "80:passing:200", "other"),
+                                   instance_of(tags[3], "alive", "80:passing:1024", "other")};
+    assert_list_renders(text, members, 3, "1/1 200/200 ");
+    assert_list_renders(text, members, 4, "1/1 50/200 256/1024 ");
+}
+
+TEST(maximum_weight_must_be_a_positive_16_bit_number)
+{
+    static const char *const arguments[] = {"max",    "max 0",   "max 65536",
+                                            "max 1a", "max 1 2", "max5"};
+    for (size_t i = 0; i < sizeof arguments / sizeof arguments[0]; i++) {
+        BUFFER(text, 4096);
+        BUFFER(error, 4096);
+        buffer_printf(&text, "{{each service=web}}{{service.weight %s}}{{end}}", arguments[i]);
+        assert_null(member_template_new(buffer_span(&text), NULL, &error));
+        assert_non_null(strstr(buffer_text(&error), "needs a number from 1 to 65535"));
+    }
+}
