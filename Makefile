@@ -45,6 +45,7 @@ check: ## unit tests, simulations and a tour with real agents; needs no privileg
 test: ## the full suite: adds every feature with real agents, in about ten minutes
 	@tools/install-packages $(test_packages)
 	@tools/unpack-serf
+	@tools/unpack-haproxy
 	@$(PYTHON) tools/run-tests
 
 up: ## start a local cluster of five replicas behind one service address
@@ -137,6 +138,7 @@ test-asan: ## the unit tests and real agents under the address, undefined behavi
 test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; two to four hours
 	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
 	@tools/unpack-serf
+	@tools/unpack-haproxy
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes-tools --optional traefik
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
