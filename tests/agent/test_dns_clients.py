@@ -1,4 +1,4 @@
-"""Runs each recipe of docs/dns.md with the real program, against a real agent."""
+"""Runs each DNS recipe of the manual with the real program, against a real agent."""
 
 import collections
 import contextlib
@@ -30,7 +30,8 @@ LOCALHOST = "127.0.0.1"
 
 def recipe(title):
     """Returns the code block of the manual whose first line is the comment `title`."""
-    return re.search(rf"(?ms)^# {title}\n(.*?)^```", (REPOSITORY / "docs/dns.md").read_text("utf-8"))[1]
+    pages = "".join((REPOSITORY / "docs" / page).read_text("utf-8") for page in ("dns.md", "haproxy.md", "load-balancers.md"))
+    return re.search(rf"(?ms)^```\w*\n# {title}\n(.*?)^```", pages)[1]
 
 
 def installed(program):

@@ -1,4 +1,5 @@
-"""Holds every proxy recipe of the manual to the promise of docs/load-balancers.md, with the real proxy.
+"""Holds every proxy recipe of the manual to the promise of docs/load-balancers.md, with the real proxy. The files
+test_proxy_events.py, test_proxy_http.py and test_proxy_tcp.py have the further promises of `serf setup proxy`.
 
 All recipes of one program run side by side, in front of the same instances. These tests count failed requests;
 `make bench ROW=requests` measures how long requests take."""
@@ -13,103 +14,22 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import proxies
-from agents import OURS, timeout_after, wait_until
+from agents import OURS, run, timeout_after
 from namespace import require_nft
-from steady_requests import HttpClient, SteadyRequests, request
-from web_machines import PORT, WebMachine, firewall
+from proxy_site import Site
+from steady_requests import request
+from web_machines import PORT, firewall
 
 pytestmark = pytest.mark.unsanitized
 
-RATE = 60  # requests per second, to all proxies together
 
-
-class Site:
-    def __init__(self, cluster, program, stack):
-        self.cluster, self.program, self.stack = cluster, program, stack
-        self.proxies, self.loads = {}, {}
-
-    def start(self, instances, **options):
-        self.machines = [WebMachine(self.cluster.directory, **options) for _ in range(instances)]
-        for machine in self.machines:
-            self.stack.callback(machine.crash)
-        self.agent = self.cluster.agent(OURS, "lb", f"-dns-addr={proxies.HOST}", config={"failover_time": "500ms"})
-        for machine in self.machines:
-            machine.wait_listening()
-        self.agents = [self.cluster.agent(OURS, f"web-{number}", host=machine.host, join=[self.agent],
-                                          config=machine.agent_config(OURS.path, interval="1s", timeout="10s"))
-                       for number, machine in enumerate(self.machines)]
-        self.wait_listed(self.machines)
-        discovery = proxies.Discovery(f"{proxies.HOST}:7375", serf=OURS.path, rpc_address=self.agent.rpc_address)
-        for recipe in proxies.recipes():
-            if recipe.program == self.program:
-                proxy = proxies.Proxy(recipe, discovery, self.cluster.directory)
-                self.proxies[recipe.name] = self.stack.enter_context(proxy.running())
-        self.wait_balanced(self.machines)
-        return self.machines
-
-    def connect(self, proxy):
-        return self.stack.enter_context(contextlib.closing(HttpClient(proxies.HOST, proxy.port).connection()))
-
-    def each(self, function):
-        """Calls the function with a new connection to each proxy at once, and returns the results by recipe."""
-        with ThreadPoolExecutor(len(self.proxies)) as pool:
-            return dict(zip(self.proxies, pool.map(function, [self.connect(proxy) for proxy in self.proxies.values()])))
-
-    def wait_listed(self, machines):
-        expected = {f"{machine.host}:{PORT}" for machine in machines}
-        wait_until(lambda: ((seen := set(self.agent.run("services", "web").stdout.split())) == expected, seen),
-                   f"discovery lists {expected}")
-
-    def wait_balanced(self, machines):
-        """Waits until each proxy uses exactly these machines."""
-        def used(connection):
-            answers = set()
-            for _ in range(10 * len(self.machines)):
-                with contextlib.closing(connection):
-                    answers.add(request(connection, "GET")[1])
-            return answers
-        expected = dict.fromkeys(self.proxies, {f"{machine.host} 0" for machine in machines})
-        wait_until(lambda: ((seen := self.each(used)) == expected, seen), f"the proxies use {len(machines)} instances")
-
-    @contextlib.contextmanager
-    def no_request_fails(self, path="/", rate=RATE):
-        with contextlib.ExitStack() as stack:
-            for name, proxy in self.proxies.items():
-                client = stack.enter_context(contextlib.closing(HttpClient(proxies.HOST, proxy.port, path)))
-                self.loads[name] = stack.enter_context(SteadyRequests(client, rate / len(self.proxies)))
-            self.wait_sent(8)
-            yield
-        for name, load in self.loads.items():
-            print(f"{name}: the slowest of {load.sent} requests took {max(each.seconds for each in load.results):.2f} s")
-        assert not {name: load.errors() for name, load in self.loads.items() if load.errors()}
-
-    def wait_sent(self, count):
-        goals = {load: load.sent + count for load in self.loads.values()}
-        wait_until(lambda: all(load.sent >= goal for load, goal in goals.items()), f"{count} more requests are sent",
-                   timeout_after(count / min(load.rate for load in goals)))
-
-    @contextlib.contextmanager
-    def between_requests(self):
-        with contextlib.ExitStack() as stack:
-            for load in self.loads.values():
-                stack.enter_context(load.paused())
-            yield
-
-    def received(self, line):
-        return sum(machine.log.read_text("utf-8").splitlines().count(line) for machine in self.machines)
-
-    def logs(self):
-        for name, proxy in self.proxies.items():
-            yield f"log of {name}", proxy.log.read_text("utf-8", "replace")[-2000:]
-
-
-@pytest.fixture(name="site", params=["haproxy", "nginx", pytest.param("traefik", marks=pytest.mark.slow)])
+@pytest.fixture(name="site", params=["nginx", *(pytest.param(name, marks=pytest.mark.slow) for name in ("haproxy", "traefik"))])
 def _site(request, cluster):
     require_nft()
     if not proxies.find(request.param):
         pytest.skip(f"{request.param} is not installed")
     with contextlib.ExitStack() as stack:
-        yield Site(cluster, request.param, stack)
+        yield Site(cluster, [recipe for recipe in proxies.recipes() if recipe.program == request.param], stack)
 
 
 def test_no_request_fails_after_a_machine_has_died_or_a_service_has_crashed(site):
@@ -166,11 +86,11 @@ def test_a_post_is_not_repeated_if_the_server_closes_the_connection(site):
 def test_only_nginx_repeats_a_get_if_the_server_closes_the_connection(site):
     site.start(2)
     site.each(lambda connection: request(connection, "GET", "/drop"))
-    assert site.received("GET /drop") == len(site.proxies) * (2 if site.program == "nginx" else 1)
+    assert site.received("GET /drop") == len(site.proxies) * (2 if site.recipes[0].program == "nginx" else 1)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("site", ["haproxy", "nginx"], indirect=True)  # Traefik has no timeout for a response.
+@pytest.mark.parametrize("site", ["nginx"], indirect=True)  # HAProxy waits for an hour, and Traefik has no timeout.
 def test_a_post_is_not_repeated_if_its_response_times_out(site):
     site.start(2)
 
@@ -219,12 +139,21 @@ def test_no_request_fails_while_the_listen_queues_are_full(site):
             dict.fromkeys(site.proxies, (200, "100000"))
 
 
-@pytest.mark.parametrize("recipe", proxies.recipes(), ids=lambda recipe: recipe.name)
+@pytest.mark.parametrize("recipe", [each for each in proxies.recipes() if each.program != "haproxy"], ids=lambda recipe: recipe.name)
 def test_a_recipe_has_the_settings_that_the_manual_explains(recipe):
     """This covers the values that affect only how long a request takes."""
-    section = re.search(rf"(?ims)^### {recipe.program}\n(.*?)^#", proxies.read("docs/load-balancers.md"))[1]
+    section = re.search(rf"(?ims)^### Settings for {recipe.program}\n(.*?)^#", proxies.read("docs/load-balancers.md"))[1]
     other_kind = "DNS only" if recipe.is_template else "template only"
     settings = [setting for cell in re.findall(r"(?m)^\| (`.*?) \|", section) if other_kind not in cell
                 for setting in re.findall(r"`(.+?)`", cell)]
     assert settings
     assert not [setting for setting in settings if not re.search(rf"{re.escape(setting)}(?!\w)", recipe.text)]
+
+
+@pytest.mark.parametrize("recipe", [each for each in proxies.recipes() if each.program == "haproxy" and each.text],
+                         ids=lambda recipe: recipe.name)
+def test_an_haproxy_recipe_has_the_timeouts_and_retries_of_the_shipped_template(recipe, built):
+    def settings(text):
+        text = re.sub("#.*", "", text)
+        return set(re.findall(r"(?:timeout (?:connect|server|tunnel)|retries|redispatch|http-reuse|srvtcpka-\w+|tcp-ut) \w+", text))
+    assert settings(recipe.text) == settings(run(OURS, "setup", "proxy", "-print", "web").stdout) != set()

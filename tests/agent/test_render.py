@@ -1,4 +1,4 @@
-"""`serf render` keeps a file in sync with the member list. The examples of docs/render.md are tried with the real
+"""`serf render` keeps a file in sync with the member list. The examples of the manual are tried with the real
 programs that read them."""
 
 import http.server
@@ -18,7 +18,8 @@ from nginx import without_privileges
 from prometheus_server import PrometheusServer
 
 EXAMPLES = dict(re.findall(r"(?ms)^`([\w.-]+\.tmpl)`:\n\n```\n(.*?)^```$",
-                           (REPOSITORY / "docs/render.md").read_text("utf-8")))
+                           "".join((REPOSITORY / "docs" / page).read_text("utf-8") for page in ("render.md", "load-balancers.md"))))
+EXAMPLES["haproxy.cfg.tmpl"] = (REPOSITORY / "examples/haproxy.cfg.tmpl").read_text("utf-8")
 
 WEB = "-tag=svc:web=80:passing"
 EVIL = 'a","b":"\\\n'
@@ -165,7 +166,7 @@ def test_nginx_accepts_its_example_and_never_gets_an_invalid_file(hostile, tmp_p
     """Uses the check command from the manual."""
     if not shutil.which("nginx"):
         pytest.skip("nginx is not installed")
-    page = (REPOSITORY / "docs/render.md").read_text("utf-8")
+    page = (REPOSITORY / "docs/load-balancers.md").read_text("utf-8")
     check = re.search("-check='(echo .*nginx.*)'", page)[1].replace("/run/", f"{tmp_path}/")
     check = check.replace("events {}", f"pid {tmp_path}/pid; error_log {tmp_path}/log; events {{}}")
     check = without_privileges(check, tmp_path)
@@ -185,6 +186,19 @@ def test_the_traefik_example_is_valid_with_and_without_servers(agent, tmp_path):
         balancer = yaml.safe_load(path.read_text("utf-8"))["http"]["services"]["web"]["loadBalancer"]
         assert balancer == {"serversTransport": "web", "servers": servers}
         agent.cli("maint", "-enable")
+
+
+@pytest.mark.parametrize("condition, old, is_kept", [
+    ("fallback=db", "listen 80\ndb-1\n", True),
+    ("fallback=db", "listen 81\ndb-1\n", False),  # The template has been edited.
+    ("fallback=db", "listen 80\n", False),
+    ("fallback=web", "listen 80\nweb-2\n", False),
+    ("service=db", "listen 80\ndb-1\n", False)])
+def test_a_template_with_fallbacks_keeps_its_servers_while_the_agent_knows_no_instance(agent, tmp_path, condition, old, is_kept):
+    template, path = tmp_path / "template", tmp_path / "file"
+    template.write_text("listen 80\n{{each %s}}\n{{name}}\n{{end}}\n" % condition, "ascii")
+    path.write_text(old, "ascii")
+    assert (once(agent, template, path).returncode, path.read_text("ascii")) == ((1, old) if is_kept else (0, "listen 80\n"))
 
 
 def test_an_error_in_a_template_names_its_line(agent, tmp_path):

@@ -1,4 +1,5 @@
-"""Runs the real HAProxy, nginx and Traefik with the recipes of the manual, for the tests and the benchmark.
+"""Runs the real HAProxy, nginx and Traefik with the template of `serf setup proxy` and the recipes of the manual, for the
+tests and the benchmark.
 
 Only addresses and paths are replaced, so that several proxies can run side by side."""
 
@@ -13,9 +14,11 @@ from pathlib import Path
 from typing import Iterator
 
 from agents import REPOSITORY, environment, listening, next_port, wait_until
+from namespace import can_switch_user
 from nginx import TEMPORARY_FILES, without_privileges
 
 HOST = "127.0.0.1"
+RELOAD_REQUESTED, LOADED = "Reload requested", "Loading success"
 
 
 @dataclass(frozen=True)
@@ -23,10 +26,12 @@ class Recipe:
     name: str
     program: str
     text: str
+    setup_flags: tuple[str, ...] | None = None  # if set, `serf setup proxy -print` supplies the text
+    executable: str = ""  # instead of the installed program
 
     @property
     def is_template(self) -> bool:
-        return "{{each" in self.text
+        return self.setup_flags is not None or "{{each" in self.text
 
 
 def read(path: str) -> str:
@@ -40,18 +45,25 @@ def block(page: str, after: str) -> str:
     return found[1]
 
 
+def shipped(*flags: str) -> list[Recipe]:
+    """Returns the proxy of `serf setup proxy`, with the installed HAProxy and then with each from tools/unpack-haproxy."""
+    name = " ".join(["serf setup proxy", *(flag.split("=")[0] for flag in flags)])
+    return [Recipe(name, "haproxy", "", flags),
+            *(Recipe(f"{name} on {path.parent.name}", "haproxy", "", flags, str(path))
+              for path in sorted(REPOSITORY.glob("build/haproxy/*/haproxy")))]
+
+
 def recipes() -> list[Recipe]:
-    srv = block("dns.md", "^# HAProxy")
+    srv = block("haproxy.md", "^```haproxy\n# HAProxy")
     return [
         Recipe("HAProxy with DNS", "haproxy", srv),
         Recipe("HAProxy with A records", "haproxy",
-               re.sub(r"(?m)^ +server-template.*\n", block("dns.md", "^# HAProxy with A records"), srv)),
-        Recipe("HAProxy with a template", "haproxy", block("render.md", "^`haproxy.cfg.tmpl`:")),
-        Recipe("HAProxy of the walkthrough", "haproxy", block("production.md", "`/etc/haproxy/haproxy.cfg.tmpl`:")),
+               re.sub(r"(?m)^ +server-template.*\n", block("haproxy.md", "^# HAProxy with A records"), srv)),
+        Recipe("HAProxy with a template", "haproxy", "", setup_flags=()),
         Recipe("HAProxy of the Compose example", "haproxy", read("examples/haproxy.cfg.tmpl")),
-        Recipe("nginx with DNS", "nginx", block("dns.md", "^# nginx")),
-        Recipe("nginx with a template", "nginx", block("render.md", "^`upstream.conf.tmpl`:")),
-        Recipe("Traefik with a template", "traefik", block("render.md", "^`traefik.yml.tmpl`:")),
+        Recipe("nginx with DNS", "nginx", block("load-balancers.md", "^# nginx")),
+        Recipe("nginx with a template", "nginx", block("load-balancers.md", "^`upstream.conf.tmpl`:")),
+        Recipe("Traefik with a template", "traefik", block("load-balancers.md", "^`traefik.yml.tmpl`:")),
     ]
 
 
@@ -61,7 +73,7 @@ def find(program: str) -> str | None:
 
 def nginx_check(directory: Path) -> str:
     """Returns the manual's -check command for nginx, with its files in `directory`."""
-    found = re.search(r"-check='(echo .*nginx.*)'", read("docs/render.md"))
+    found = re.search(r"-check='(echo .*nginx.*)'", read("docs/load-balancers.md"))
     assert found
     check = found[1].replace("/run/", f"{directory}/").replace("nginx -t", f"{find('nginx')} -t")
     return without_privileges(check.replace("events {}", f"pid {directory}/check.pid; error_log stderr; events {{}}"), directory)
@@ -85,15 +97,24 @@ class Proxy:
         self.config = self.directory / "config" / ("web.yml" if recipe.program == "traefik" else "web.conf")
         self.config.parent.mkdir(parents=True)
         self.log = self.directory / "log"
+        self.template = self.directory / "template"
+        self.executable = recipe.executable or find(recipe.program)
+        self.pid = 0
+        # The template tells from USER and HOME whether it can drop its privileges.
+        self.variables = {"USER": "root"} if can_switch_user() else {"USER": "user", "HOME": str(directory)}
+        self._renderer = contextlib.ExitStack()
 
     def _adapted(self) -> str:
+        if self.recipe.setup_flags is not None:
+            return subprocess.run([self.discovery.serf, "setup", "proxy", "-print", f"-listen=:{self.port}",
+                                   *self.recipe.setup_flags, "web"], check=True, stdout=subprocess.PIPE, text=True).stdout
         text = re.sub(r"(?m)^( +(?:bind |server \w+ 127\.0\.0\.1|listen )\S*?)(?:80)+\b", rf"\g<1>{self.port}", self.recipe.text)
         text = re.sub(r"(?m)^ +(user|group) haproxy\n", "", text)
         text = text.replace("127.0.0.1:7375", self.discovery.dns_address)
         return text.replace(".service.serf", f".service.{self.discovery.domain}")
 
     def _command(self) -> list[str]:
-        program = find(self.recipe.program)
+        program = self.executable
         assert program, f"{self.recipe.program} is not installed"
         if self.recipe.program == "haproxy":
             limits = self.directory / "limits.cfg"
@@ -101,7 +122,7 @@ class Proxy:
             return [program, "-W", "-db", "-f", str(limits), "-f", str(self.config)]
         if self.recipe.program == "traefik":
             return [program, f"--entryPoints.web.address={HOST}:{self.port}", f"--providers.file.directory={self.config.parent}",
-                    *re.findall(r"`(--providers\.\w+=\w+)`", read("docs/render.md")),
+                    *re.findall(r"`(--providers\.\w+=\w+)`", read("docs/load-balancers.md")),
                     "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false"]
         main = self.directory / "nginx.conf"
         paths = " ".join(f"{kind}_temp_path {self.directory}/{kind};" for kind in TEMPORARY_FILES)
@@ -112,29 +133,54 @@ class Proxy:
     def _render_flags(self, pid: int) -> list[str]:
         """The signals are what `systemctl reload` sends."""
         if self.recipe.program == "haproxy":
-            return [f'-check={find("haproxy")} -c -f "$1"', f"-run=kill -USR2 {pid}"]
+            return [f'-check={self.executable} -c -f "$1"', f"-run=echo {RELOAD_REQUESTED} >>'{self.log}'; kill -USR2 {pid}"]
         return [f"-check={nginx_check(self.directory)}", f"-run=kill -HUP {pid}"] if self.recipe.program == "nginx" else []
 
     @contextlib.contextmanager
     def _process(self, command: list[str]) -> Iterator[int]:
-        with open(self.log, "ab") as log, subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                                           env=environment(), process_group=0) as process:
+        """The output goes through a pipe, because HAProxy clears O_APPEND on its standard output."""
+        with open(self.log, "ab") as log, subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=log) as cat, \
+                subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=cat.stdin, stderr=cat.stdin,
+                                 env=environment(**self.variables), process_group=0) as process:
             try:
                 yield process.pid
             finally:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
 
+    def _render_command(self, *flags: str) -> list[str]:
+        return [self.discovery.serf, "render", f"-rpc-addr={self.discovery.rpc_address}", *flags, str(self.template),
+                str(self.config)]
+
+    def restart_renderer(self) -> None:
+        self._renderer.close()
+        self._renderer.enter_context(self._process(self._render_command(*self._render_flags(self.pid))))
+
+    def is_loaded(self) -> bool:
+        """Returns whether HAProxy runs the current file, and is ready for the next reload."""
+        if self.config.with_name(f".{self.config.name}.serf-run").exists():
+            return False
+        log = self.log.read_text("utf-8")
+        caught = re.search(r"SigCgt:\s*(\w+)", Path(f"/proc/{self.pid}/status").read_text("ascii"))
+        assert caught
+        # An old process accepts connections until it has logged that it has stopped.
+        reloads, stopped = log.count(RELOAD_REQUESTED), set(re.findall(r"\((\d+)\) : Proxy \S+ stopped", log))
+        return log.count(LOADED) > reloads == len(stopped) and bool(int(caught[1], 16) >> (signal.SIGUSR2 - 1) & 1)
+
+    def reload(self) -> None:
+        """Starts a reload of HAProxy."""
+        wait_until(self.is_loaded, f"{self.recipe.name} is ready for a reload")
+        with open(self.log, "a", encoding="utf-8") as log:
+            log.write(f"{RELOAD_REQUESTED}\n")
+        os.kill(self.pid, signal.SIGUSR2)
+
     @contextlib.contextmanager
     def running(self) -> Iterator["Proxy"]:
-        template = self.directory / "template"
-        render = [self.discovery.serf, "render", f"-rpc-addr={self.discovery.rpc_address}"]
-        (template if self.recipe.is_template else self.config).write_text(self._adapted(), "utf-8")
+        (self.template if self.recipe.is_template else self.config).write_text(self._adapted(), "utf-8")
         if self.recipe.is_template:
-            subprocess.run([*render, "-once", template, self.config], env=environment(), check=True, stdout=subprocess.DEVNULL)
-        with contextlib.ExitStack() as stack:
-            pid = stack.enter_context(self._process(self._command()))
+            subprocess.run(self._render_command("-once"), env=environment(), check=True, stdout=subprocess.DEVNULL)
+        with self._process(self._command()) as self.pid, self._renderer:
             wait_until(lambda: (listening(HOST, self.port), self.log.read_text("utf-8")), f"{self.recipe.name} listens")
             if self.recipe.is_template:
-                stack.enter_context(self._process([*render, *self._render_flags(pid), str(template), str(self.config)]))
+                self.restart_renderer()
             yield self

@@ -8,6 +8,7 @@ import contextlib
 import http.client
 import itertools
 import random
+import ssl
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -36,11 +37,14 @@ class HttpClient:
     """Alternates between GET and POST, and between fresh and kept-alive connections. It never retries, not even when
     the server has closed an idle connection, because a real client cannot do that for a POST either."""
 
-    def __init__(self, host: str, port: int, path: str = "/", timeout: float = TIMEOUT_S) -> None:
-        self.host, self.port, self.path, self.timeout = host, port, path, timeout
+    def __init__(self, host: str, port: int, path: str = "/", timeout: float = TIMEOUT_S,
+                 tls: ssl.SSLContext | None = None) -> None:
+        self.host, self.port, self.path, self.timeout, self.tls = host, port, path, timeout, tls
         self.idle: collections.deque[tuple[http.client.HTTPConnection, float]] = collections.deque()
 
     def connection(self) -> http.client.HTTPConnection:
+        if self.tls:
+            return http.client.HTTPSConnection(self.host, self.port, timeout=self.timeout, context=self.tls)
         return http.client.HTTPConnection(self.host, self.port, timeout=self.timeout)
 
     def _pooled_connection(self) -> http.client.HTTPConnection:

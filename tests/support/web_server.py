@@ -4,11 +4,14 @@
 
 It is a process of its own, so that it can be killed or paused, and it keeps connections alive, as real servers do.
 It answers with its address and the size of the request's body. The paths /slow, /drop and /hang make it answer late,
-close the connection instead, or never answer. Requests for any path but / are noted in LOG. SIGHUP restarts it, without
-finishing any request."""
+close the connection instead, or never answer. /slow/N answers after N seconds, /pause/N waits as long before the body,
+/headers returns the request's head, and /websocket switches protocols and echoes what it gets. Requests for any path but
+/ are noted in LOG. SIGHUP restarts it, without finishing any request."""
 
 import asyncio
+import base64
 import contextlib
+import hashlib
 import os
 import re
 import signal
@@ -16,6 +19,27 @@ import sys
 
 SLOW_S = 1.5
 RESTART_S = 0.5
+WEBSOCKET_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"  # RFC 6455
+
+
+async def echo(head: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    key = re.findall(r"(?im)^sec-websocket-key: *(\S+)", head)[0]
+    accept = base64.b64encode(hashlib.sha1(f"{key}{WEBSOCKET_GUID}".encode()).digest())
+    writer.write(b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
+                 b"Sec-WebSocket-Accept: " + accept + b"\r\n\r\n")
+    while data := await reader.read(4096):
+        writer.write(data)
+
+
+async def respond(path: str, body: str, writer: asyncio.StreamWriter) -> None:
+    kind, _, seconds = path[1:].partition("/")
+    head = f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n\r\n"
+    if kind == "pause":
+        writer.write(head.encode())
+        head = ""
+    if kind in ("slow", "pause"):
+        await asyncio.sleep(float(seconds or SLOW_S))
+    writer.write(f"{head}{body}".encode())
 
 
 async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -32,10 +56,9 @@ async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
                 await reader.read()
             if path in ("/drop", "/hang"):
                 return
-            if path == "/slow":
-                await asyncio.sleep(SLOW_S)
-            body = f"{sys.argv[1]} {size}"
-            writer.write(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+            if path == "/websocket":
+                return await echo(head, reader, writer)
+            await respond(path, head if path == "/headers" else f"{sys.argv[1]} {size}", writer)
             if version == "HTTP/1.0" or re.search(r"(?im)^connection: *close", head):
                 return
 
