@@ -30,7 +30,7 @@ LOCALHOST = "127.0.0.1"
 
 def recipe(title):
     """Returns the code block of the manual whose first line is the comment `title`."""
-    pages = "".join((REPOSITORY / "docs" / page).read_text("utf-8") for page in ("dns.md", "haproxy.md", "load-balancers.md"))
+    pages = "\n".join((REPOSITORY / "docs" / page).read_text("utf-8") for page in ("dns.md", "haproxy.md", "load-balancers.md"))
     return re.search(rf"(?ms)^```\w*\n# {title}\n(.*?)^```", pages)[1]
 
 

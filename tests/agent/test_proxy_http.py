@@ -8,9 +8,11 @@ import pwd
 import re
 import shutil
 import socket
+import socketserver
 import ssl
 import subprocess
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -292,3 +294,36 @@ def test_a_client_that_never_finishes_its_request_is_turned_away(site):
     assert not any(map(is_closed, trickles))
     wait_until(lambda: (all(seen := [is_closed(client) for client in trickles]), seen), "all are closed", timeout_after(60))
     assert site.received("POST /unfinished") == 0
+
+
+# --- customizing ---
+
+@pytest.mark.slow
+def test_the_manuals_settings_for_tls_reach_an_instance_whose_handshakes_are_slow(site):
+    certificate, context = site.cluster.directory / "fullchain.pem", ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, f"{certificate}.key")
+
+    class Busy(socketserver.BaseRequestHandler):
+        def handle(self):
+            time.sleep(0.4)  # longer than the template's own connect timeout
+            with contextlib.suppress(OSError), context.wrap_socket(self.request, server_side=True) as peer:
+                while peer.recv(4096):
+                    peer.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+    server = site.stack.enter_context(socketserver.ThreadingTCPServer((site.agent.host, PORT), Busy))
+    threading.Thread(target=server.serve_forever).start()
+    site.stack.callback(server.shutdown)
+    site.agent.cli("tags", f"-set=svc:web={PORT}:passing")
+
+    advice = re.search(r"Reach the instances over TLS.*", proxies.read("docs/haproxy.md"))[0]
+    timeout, retries, closing, no_reuse, reuse, tls = re.findall("`(.*?)`", advice)[:6]
+    site.start_proxies()
+    for proxy in site.proxies.values():
+        text = proxy.template.read_text("utf-8")
+        for old, new in [("timeout connect 250ms", timeout), ("retries 80", retries), (closing, ""), (no_reuse, reuse),
+                         (" check ", f" check {tls.replace('FILE', str(certificate))} ")]:
+            assert old in text
+            text = text.replace(old, new)
+        proxy.template.write_text(text, "utf-8")
+        proxy.restart_renderer()
+        wait_until(lambda: "ca-file" in proxy.config.read_text("utf-8") and proxy.is_loaded(), "the new template is in effect")
+    assert answers(site, 3) == site.everywhere({204: 3})
