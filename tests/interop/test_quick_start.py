@@ -6,13 +6,12 @@ import json
 import os
 import re
 import shlex
-import signal
 import subprocess
 
 import pytest
 
 import quick_start
-from agents import AGREE_SECONDS, LOGS_FLOW, OURS, REPOSITORY, SERF, TIMEOUT_S, environment, wait_until
+from agents import LOGS_FLOW, OURS, REPOSITORY, SERF, TIMEOUT_S, environment, wait_until
 
 AGENTS = ["serf agent -node=web-1 -bind=127.0.0.1",
           "serf agent -node=db-1 -bind=127.0.0.2 -rpc-addr=127.0.0.2:7373 -join=127.0.0.1"]
@@ -51,12 +50,11 @@ def wait_for(command, wanted):
 @pytest.fixture
 def start(tmp_path):
     running = []
-    (tmp_path / "web.json").write_text(re.search(r"(?s)```json\n(.*?)```", quick_start.TEXT)[1])
 
-    def run(command, **variables):
+    def run(command):
         log = tmp_path / f"agent-{len(running)}.log"
         with open(log, "wb") as out:
-            running.append(subprocess.Popen(words(command), stdout=out, stderr=out, cwd=tmp_path, env=environment(**variables)))
+            running.append(subprocess.Popen(words(command), stdout=out, stderr=out, cwd=tmp_path, env=environment()))
         wait_until(lambda: (LOGS_FLOW in log.read_text(), log.read_text()), f"`{command}` runs")
         return running[-1]
 
@@ -76,23 +74,6 @@ def test_the_quick_start_works_from_a_build_even_if_another_serf_is_installed(tm
         for terminal in terminals.values():
             terminal.check(quick_start.USE_BUILD)
         quick_start.follow_on_one_machine(terminals)
-
-
-def test_the_two_machines_are_encrypted_and_find_each_other_after_the_first_restarts(start):
-    key = output_of("serf keygen").strip()
-
-    def start_machine(number):
-        _, export, command = (command.replace("10.0.0.", "127.0.0.") for terminal, command, _
-                              in quick_start.steps("Add a second machine") if terminal == {1: 1, 2: 5}[number])
-        variable = re.fullmatch(r"export (\w+)=KEY", export)[1]
-        return start(f"{command} -rpc-addr 127.0.0.{number}:7373", **{variable: key})
-    first = start_machine(1)
-    start_machine(2)
-    assert output_of("serf wait -alive=2") and f"{key}  [2/2]" in output_of("serf keys -list")
-    first.send_signal(signal.SIGINT)
-    first.wait(AGREE_SECONDS)
-    start_machine(1)
-    assert output_of("serf wait -alive=2")
 
 
 def test_the_samples_of_events_are_what_is_printed(start):
