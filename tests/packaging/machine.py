@@ -125,7 +125,7 @@ class Machine:
                    f"`{script}` succeeds on {self.name}", *seconds)
 
     def journal(self):
-        return self.run("sudo journalctl --no-pager --output=cat --unit='serf*' | grep -v ' HTTP/1'").stdout
+        return self.run("sudo journalctl --no-pager --output=cat --unit='serf*' | grep -v ' HTTP/1' | tail -n 100").stdout
 
 
 @contextlib.contextmanager

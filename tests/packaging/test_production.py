@@ -79,7 +79,7 @@ def test_a_reboot_fails_no_request_and_keeps_the_version(site):
             web.boot()
             site.wait_healthy()
     for machine in site.machines:
-        machine.wait("sudo serf status | grep 'VERSIONS'")
+        machine.wait("sudo serf status | grep 'version v2 on 2 instances'")
 
 
 @pytest.mark.parametrize("command, reason", [

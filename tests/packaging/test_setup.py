@@ -41,9 +41,11 @@ def machines(tmp_path_factory, private_network):
 
 @pytest.fixture
 def site(machines):
-    def reset(machine):
+    for machine in machines:
         if not machine.init:
-            machine.boot()
+            machine.boot()  # not in a thread, with which the machine would end
+
+    def reset(machine):
         machine.must("""sudo sh -ec 'dpkg --purge cserf; rm -rf /etc/serf /srv/* /etc/systemd/system/serf*; nft flush ruleset
             systemctl stop "app*"; systemctl reset-failed; apt install -y ./cserf_*.deb
             install -D /bin/echo /srv/web/release; echo v1 >/srv/web/index.html'""")
@@ -345,7 +347,7 @@ def test_the_example_for_podman_replaces_a_container_that_outlives_the_script(si
     set_up(machine, SERVICE)
     for version, status, served in (("v1", 0, "v1"), ("2.0+7", 0, "2.0_7"), ("v404", 1, "2.0_7")):
         done = machine.run(f"sudo serf deploy -min-healthy=0 -settle=3s web {version}")
-        assert done.returncode == status, (done, machine.journal())
+        assert done.returncode == status, done.stdout + done.stderr + machine.journal()
         wait_until(lambda: machine.run("systemctl is-active serf-deploy@web").stdout in ("inactive\n", "failed\n"), "the unit stops")
         assert machine.must("curl -s http://127.0.0.1:8000/") == f"{served}\n"
     machine.must("sudo podman rm --force web")

@@ -27,12 +27,13 @@ static bool inspect_installation(struct setup *setup)
     if (!system_succeeds("command -v setpriv"))
         return buffer_refuse(setup->error,
                              "setpriv is not installed; it is in the package util-linux");
-    if (!system_succeeds("systemctl cat serf.service serf-drain.service"))
-        return buffer_refuse(setup->error,
-                             "the systemd units of cserf are missing or masked; install the "
-                             "package, or run \"sudo make install\"");
-    system_capture("systemctl show --property=ExecStart,User serf.service; echo .", SPAN_EMPTY,
-                   &output);
+    if (!system_succeeds("systemctl list-unit-files serf-drain.service"))
+        return buffer_refuse(setup->error, "the systemd units of cserf are missing; install the "
+                                           "package, or run \"sudo make install\"");
+    if (!system_capture("systemctl show --property=ExecStart,User serf.service", SPAN_EMPTY,
+                        &output))
+        return buffer_refuse(setup->error, "systemctl failed: %s", buffer_text(&output));
+    buffer_append_u8(&output, '\n');
     struct span unit = buffer_span(&output);
     setup->prefix = span_contains(unit, "path=/usr/bin/serf ") ? "/usr" : "/usr/local";
     /* It runs as root if the package has replaced Debian's serf. */

@@ -144,27 +144,33 @@ bool change_plan(struct machine_change *change, const char *path, const char *te
     return good;
 }
 
-bool change_apply(struct machine_change *change)
+static bool apply_file(struct machine_change *change, size_t index)
 {
-    bool affects_units = false;
-    for (size_t i = 0; i < change->file_count; i++) {
-        struct planned_file *file = &change->files[i];
-        if (file->is_applied)
-            continue;
-        affects_units |= span_starts_with(span_text(file->path), "/etc/systemd/");
-        if (has_contents(&file->before, file->after.mode, buffer_span(&file->after.contents)))
-            continue;
+    struct planned_file *file = &change->files[index];
+    const char *verb = !file->after.mode           ? "Removed"
+                       : S_ISLNK(file->after.mode) ? "Linked"
+                                                   : "Wrote";
+    if (file->is_applied)
+        return true;
+    if (!has_contents(&file->before, file->after.mode, buffer_span(&file->after.contents))) {
         if (stop_signal || !file_state_write(file->path, &file->after, change->error))
             return false;
         file->is_applied = true;
-        if (index_of(change, file->path) == i)
-            printf("%s %s\n",
-                   !file->after.mode           ? "Removed"
-                   : S_ISLNK(file->after.mode) ? "Linked"
-                                               : "Wrote",
-                   file->path);
+        if (index_of(change, file->path) == index)
+            printf("%s %s\n", verb, file->path);
     }
-    return !affects_units || change_run(change, "systemctl daemon-reload", NULL);
+    return !span_starts_with(span_text(file->path), "/etc/systemd/") ||
+           change_run(change, "systemctl daemon-reload", NULL);
+}
+
+/* Removals come last. A power cut must not leave the agent unconfigured, and so open to any machine. */
+bool change_apply(struct machine_change *change)
+{
+    for (int removing = 0; removing <= 1; removing++)
+        for (size_t i = 0; i < change->file_count; i++)
+            if ((change->files[i].after.mode == 0) == removing && !apply_file(change, i))
+                return false;
+    return true;
 }
 
 /* --- commands and units --- */

@@ -10,6 +10,7 @@
 
 #define SERVICE_FILE(name) FORMATTED(CONFIG_DIRECTORY "/service-%s.json", name)
 #define OPTIONS_FILE(name) FORMATTED(CONFIG_DIRECTORY "/deploy-%s.conf", name)
+#define SCRIPT_UNIT(name)  FORMATTED("serf-deploy@%s.service", name)
 #define SOCKET_UNIT(name)  FORMATTED("serf-deploy@%s.socket", name)
 
 /* As in the setting `services`, a URL alone also gives the port, and a port alone has no check. */
@@ -56,16 +57,18 @@ static void report_service(struct setup *setup, struct buffer *problem)
                       name);
 }
 
-static bool disable_deploys(struct setup *setup, const char *name)
+static bool plan_no_deploys(struct setup *setup, const char *name)
 {
-    const char *unit = FORMATTED("serf-deploy@%s.service", name);
-    if (!change_is_planned(&setup->change, OPTIONS_FILE(name)))
-        return true;
-    if (system_succeeds(FORMATTED("systemctl is-active %s", unit)))
+    if (system_succeeds(FORMATTED("systemctl is-active %s", SCRIPT_UNIT(name))))
         return buffer_refuse(setup->error,
                              "the release script of %s is running; try again when it has finished",
                              name);
-    system_succeeds(FORMATTED("systemctl reset-failed %s", unit));
+    return unit_options_plan(setup, OPTIONS_FILE(name), NULL);
+}
+
+static bool disable_deploys(struct setup *setup, const char *name)
+{
+    system_succeeds(FORMATTED("systemctl reset-failed %s", SCRIPT_UNIT(name)));
     return change_disable_unit(&setup->change, SOCKET_UNIT(name));
 }
 
@@ -79,10 +82,10 @@ static bool add_service(struct setup *setup)
     if ((script && !release_script_check(script, setup->error)) ||
         !declared_service_plan(setup, SERVICE_FILE(name), name, define_service(options),
                                script ? handler : NULL) ||
-        !unit_options_plan(
-            setup, OPTIONS_FILE(name),
-            script ? FORMATTED("-deploy=%s -timeout=%s", script, DURATION_TEXT(options->timeout))
-                   : NULL))
+        !(script ? unit_options_plan(
+                       setup, OPTIONS_FILE(name),
+                       FORMATTED("-deploy=%s -timeout=%s", script, DURATION_TEXT(options->timeout)))
+                 : plan_no_deploys(setup, name)))
         return false;
     if (!change_apply(&setup->change) ||
         !(script ? change_start_unit(&setup->change, SOCKET_UNIT(name), false)
@@ -96,8 +99,8 @@ static bool add_service(struct setup *setup)
 static bool remove_service(struct setup *setup)
 {
     const char *name = setup->options->name;
-    return unit_options_plan(setup, OPTIONS_FILE(name), NULL) && disable_deploys(setup, name) &&
-           declared_service_remove(setup, SERVICE_FILE(name), name);
+    return plan_no_deploys(setup, name) &&
+           declared_service_remove(setup, SERVICE_FILE(name), name) && disable_deploys(setup, name);
 }
 
 bool setup_service(const struct setup_options *options, struct buffer *error)
