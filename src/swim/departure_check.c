@@ -1,6 +1,7 @@
 /* Departure checks (see departure_check.h). */
 #include "departure_check.h"
 
+#include "datagram.h"
 #include "state.h"
 #include "swim_internal.h"
 
@@ -19,6 +20,7 @@ struct departure_check {
     struct departure_check *next;
     struct identity_probe probe;
     uint32_t incarnation;
+    uint32_t left_at;  /* the highest incarnation at which a peer lists it as left, or 0 */
     bool is_held_back; /* the statement is a message that waits, and not our own record */
     bool rebroadcast;
 };
@@ -34,6 +36,23 @@ static uint32_t find_live_member(const struct swim *swim, struct span name)
     uint32_t member = swim_find_member(swim, name);
     bool is_live = member != MEMBER_NONE && member_is_live(member_at(&swim->core->table, member));
     return is_live ? member : MEMBER_NONE;
+}
+
+static struct suspect_message leave_message(struct span name, uint32_t incarnation)
+{
+    return (struct suspect_message){.incarnation = incarnation, .node = name, .from = name};
+}
+
+void departure_check_send_leave(struct swim *swim, uint32_t member, uint32_t left_at)
+{
+    const struct member_table *table = &swim->core->table;
+    assert(member != swim->core->self && member_is_live(member_at(table, member)));
+    if (left_at == 0 || left_at < member_at(table, member)->incarnation ||
+        !swim_rule_enabled(swim, SWIM_RULE_DEPARTURE_CHECK))
+        return;
+    struct suspect_message leave = leave_message(member_name(table, member), left_at);
+    if (datagram_begin(swim, MESSAGE_DEAD, &suspect_structure, &leave))
+        datagram_send_to_member(swim, member);
 }
 
 /* --- the list of checks --- */
@@ -80,6 +99,9 @@ static void on_answer(struct swim *swim, const struct departure_check *check)
     const struct identity *identity = identity_of(check->probe.identity);
     struct alive_message alive = identity_alive(identity, check->incarnation);
     struct endpoint address = identity_endpoint(identity);
+    uint32_t member = find_live_member(swim, alive.node);
+    if (member != MEMBER_NONE)
+        departure_check_send_leave(swim, member, check->left_at);
     if (!check->is_held_back || !state_apply_alive(swim, &address, &alive, check->rebroadcast))
         return;
     anti_entropy_note_arrivals(swim, 1, false);
@@ -102,12 +124,18 @@ static void on_silence(struct swim *swim, const struct departure_check *check)
                          "does not answer at %s",
                          SPAN_PRINT(name), ENDPOINT_TEXT(&address));
     }
-    if (check->is_held_back || member == MEMBER_NONE || !is_said_to_have_left(swim, name))
+    if (check->is_held_back || member == MEMBER_NONE)
         return;
     const struct member_record *record = member_at(&swim->core->table, member);
-    if (record->identity != check->probe.identity || record->incarnation > check->incarnation)
+    if (record->identity != check->probe.identity)
         return;
-    struct suspect_message dead = local_suspect_message(swim, member);
+    struct suspect_message dead;
+    if (check->left_at > 0 && record->incarnation <= check->left_at)
+        dead = leave_message(name, check->left_at);
+    else if (record->incarnation <= check->incarnation && is_said_to_have_left(swim, name))
+        dead = local_suspect_message(swim, member);
+    else
+        return;
     state_apply_dead(swim, &dead);
     gossip_cancel(swim, member);
 }
@@ -193,14 +221,32 @@ bool departure_check_holds_back(struct swim *swim, const struct alive_message *a
     return true;
 }
 
+/* Returns the running check of a live member, or starts one as start_check does. */
+static struct departure_check *check_member(struct swim *swim, uint32_t member)
+{
+    const struct member_record *record = member_at(&swim->core->table, member);
+    struct departure_check *check = find_check(swim, identity_of(record->identity));
+    return check ? check : start_check(swim, record->identity, record->incarnation);
+}
+
 void swim_check_departure(struct swim *swim, struct span name)
 {
     uint32_t member = find_live_member(swim, name);
-    if (member == MEMBER_NONE || member == swim->core->self || !is_said_to_have_left(swim, name))
-        return;
-    const struct member_record *record = member_at(&swim->core->table, member);
-    if (!find_check(swim, identity_of(record->identity)))
-        start_check(swim, record->identity, record->incarnation);
+    if (member != MEMBER_NONE && member != swim->core->self && is_said_to_have_left(swim, name))
+        check_member(swim, member);
+}
+
+bool departure_check_defers_leave(struct swim *swim, const struct suspect_message *leave)
+{
+    uint32_t member = find_live_member(swim, leave->node);
+    if (member == MEMBER_NONE || member == swim->core->self ||
+        leave->incarnation < member_at(&swim->core->table, member)->incarnation ||
+        !swim_rule_enabled(swim, SWIM_RULE_DEPARTURE_CHECK))
+        return false;
+    struct departure_check *check = check_member(swim, member);
+    if (check && check->left_at < leave->incarnation)
+        check->left_at = leave->incarnation;
+    return true;
 }
 
 void departure_check_on_leave(struct swim *swim, const struct suspect_message *leave)

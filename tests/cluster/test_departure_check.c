@@ -62,6 +62,15 @@ static void hears_alive(struct network *network, struct host *host, const char *
     host_deliver_from(network, host, from, buffer_span(&message));
 }
 
+static void hears_leave_of_n2(struct network *network, struct host *host, uint32_t incarnation)
+{
+    struct suspect_message left = {
+        .incarnation = incarnation, .node = span_text("n2"), .from = span_text("n2")};
+    BUFFER(message, 256);
+    message_write(&message, MESSAGE_DEAD, &suspect_structure, &left);
+    host_deliver(network, host, buffer_span(&message));
+}
+
 /* n1 and n3 remain. */
 static struct network *after_the_leave_of_n2(void)
 {
@@ -136,13 +145,9 @@ TEST(another_node_at_the_address_of_a_leaver_does_not_revive_it)
 TEST(leave_overrides_an_alive_message_that_is_held_back)
 {
     struct network *network = after_the_leave_of_n2();
-    struct suspect_message left = {
-        .incarnation = 1, .node = span_text("n2"), .from = span_text("n2")};
-    BUFFER(message, 256);
-    message_write(&message, MESSAGE_DEAD, &suspect_structure, &left);
     hears_alive(network, &network->hosts[0], "n2", 1, "10.0.0.3");
     network_run(network, SECONDS(1) / 10);
-    host_deliver(network, &network->hosts[0], buffer_span(&message));
+    hears_leave_of_n2(network, &network->hosts[0], 1);
     start(network, 1, NULL); /* answers pings, as a member does until its leave has spread */
     network_run(network, SECONDS(3));
     assert_int_equal(host_sees(&network->hosts[0], "n2"), STATUS_LEFT);
@@ -252,5 +257,64 @@ TEST(outdated_leave_does_not_remove_a_member_that_has_returned)
     network_run(network, SECONDS(10));
     assert_true(network_agrees(network));
     assert_false(host_logged(&network->hosts[0], "EventMemberLeave"));
+    network_free(network);
+}
+
+/* --- old leaves --- */
+
+/* Gives n3 a leave that no other member knows, and lets n1 find it in the state of n3. */
+static void merge_leave_of_n2(struct network *network, uint32_t incarnation)
+{
+    struct host *holder = &network->hosts[2];
+    for (uint32_t i = 0; i < HOSTS_MAX; i++)
+        network->links[holder->number][i].packets_lost = true;
+    network_cut(network, holder, &network->hosts[1], true, true);
+    hears_leave_of_n2(network, holder, incarnation);
+    assert_int_equal(host_sees(holder, "n2"), STATUS_LEFT);
+    host_join(network, &network->hosts[0], "10.0.0.3");
+}
+
+TEST(returning_member_refutes_its_expired_leave_so_that_late_gossip_is_harmless)
+{
+    for (int moves = 0; moves <= 1; moves++) {
+        struct network *network = cluster_of(3, 1);
+        hears_leave_of_n2(network, &network->hosts[1], 6); /* raises its incarnation to 7 */
+        leave(network, 1, 1);
+        network_run(network, LONG_AGO);
+        if (moves)
+            network_move(network, &network->hosts[1], "10.0.1.2");
+        start(network, 1, "10.0.0.1");
+        network_run(network, SECONDS(1));
+        hears_leave_of_n2(network, &network->hosts[0], 7);
+        assert_true(network_agrees(network));
+        leave(network, 1, 1);
+        assert_int_equal(host_sees(&network->hosts[0], "n2"), STATUS_LEFT);
+        network_free(network);
+    }
+}
+
+TEST(leave_in_a_state_is_refuted_by_a_member_that_answers)
+{
+    for (uint32_t incarnation = 1; incarnation <= 7; incarnation += 6) {
+        struct network *network = cluster_of(3, 1);
+        merge_leave_of_n2(network, incarnation);
+        network_run(network, SECONDS(1));
+        assert_int_equal(local_incarnation(network->hosts[1].serf->swim), incarnation + 1);
+        network_heal(network);
+        network_run(network, SECONDS(10));
+        assert_true(network_agrees(network));
+        assert_false(host_logged(&network->hosts[0], "EventMemberLeave"));
+        network_free(network);
+    }
+}
+
+TEST(leave_in_a_state_removes_a_member_that_is_silent)
+{
+    struct network *network = cluster_of(3, 1);
+    network_kill(network, &network->hosts[1]);
+    merge_leave_of_n2(network, 1);
+    network_run(network, SECONDS(5) / 2);
+    assert_int_equal(host_sees(&network->hosts[0], "n2"), STATUS_LEFT);
+    assert_false(host_logged(&network->hosts[0], "EventMemberFailed"));
     network_free(network);
 }

@@ -7,8 +7,9 @@ import time
 
 import pytest
 
-from agents import BOTH, OURS, SERF, next_host, other
+from agents import BOTH, OURS, SERF, next_host, other, wait_until
 
+LEAVE_EXPIRED_S = 32  # cserf drops a leaver from its push/pulls after 30 s
 PATIENT = "wan"  # so that a member that briefly gets no CPU does not fail
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 KEYS = {name: base64.b64encode(bytes([number]) * 32).decode()
@@ -30,6 +31,30 @@ def test_a_left_member_comes_back_at_a_new_address(mixed_cluster, program):
             r"\[INFO\] memberlist: Updating address for left or failed node nomad from "
             rf"{old.address} to {new.address}$")
     assert mixed_cluster.failures_logged() == []
+
+
+@KINDS
+@pytest.mark.parametrize("seed_saw_the_leave", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_the_old_leave_that_serf_keeps_does_not_remove_a_rebooted_member(mixed_cluster, program, seed_saw_the_leave):
+    """Serf 0.9.4 lists a leaver's incarnation forever. A cserf seed node that came later never lists it, and another one
+    only until it expires, so the new instance does not find it in the state that it gets when it joins."""
+    ref = mixed_cluster.grow(SERF, "ref")
+    if seed_saw_the_leave:
+        seed = mixed_cluster.grow(OURS, "seed", join=[ref], profile="lan")
+    old = mixed_cluster.grow(program, "rebooted", join=[ref])
+    assert old.interrupt() == 0
+    mixed_cluster.wait_left(old)
+    if seed_saw_the_leave:
+        time.sleep(LEAVE_EXPIRED_S)
+    else:
+        seed = mixed_cluster.agent(OURS, "seed", join=[ref], profile="lan")
+        ref.wait_log("messageJoinType: seed")  # queued after the leave, and sent as many times
+        wait_until(lambda: ref.info()["serf"]["intent_queue"] == "0", "the gossip about the leave is over")
+    mixed_cluster.agent(program, "rebooted", host=old.host, join=[seed], profile="lan")
+    mixed_cluster.wait_status("rebooted", "alive", agents=[seed])
+    seed.cli("join", ref.address)
+    mixed_cluster.wait_all_alive()
+    assert len(seed.log_lines("EventMemberLeave: rebooted ")) == seed_saw_the_leave
 
 
 @KINDS

@@ -199,6 +199,14 @@ def test_a_leaver_that_an_outdated_list_revives_is_a_violation(play):
     play(text, "--without", "departure-check", violation="resurrection")
 
 
+def test_an_old_leave_that_removes_a_returned_member_is_a_violation(play):
+    """Member 3 learns of the leave late, so it still holds it when member 1 accepts the restart."""
+    text = (f"members 3\n{ALL}at 10s pause 3 for 25s\nat 11s restart 2 gracefully without memory after 40s join nobody\n"
+            "at 55s join 2 once 1\nat 55050ms join 1 once 3\nrun 70s\n")
+    assert "old leave" in play(text)["active"]
+    play(text, "--without", "departure-check", violation="old leave")
+
+
 def test_events_are_owed_although_not_all_members_ever_run_at_once(play):
     result = play("members 4\nexpect guarantee\nat 0s start 1..3 join service\nat 10s every 5s 9 times event 1\nat 15s crash 3\n"
                   "at 20s pause 2 for 20s\nat 50s start 4 join 1\n")

@@ -23,6 +23,7 @@ const char *invariant_name(enum invariant invariant)
         [INVARIANT_CRASH_KNOWN] = "crash known",
         [INVARIANT_LEAVE_KNOWN] = "leave known",
         [INVARIANT_RESURRECTION] = "resurrection",
+        [INVARIANT_OLD_LEAVE] = "old leave",
         [INVARIANT_MONOTONIC_CLOCKS] = "going back",
         [INVARIANT_DELIVERED_TWICE] = "delivered twice",
         [INVARIANT_QUEUE_LIMIT] = "queue limit",
@@ -59,6 +60,8 @@ void checker_free(struct checker *checker)
         return;
     view_table_fini(&checker->views);
     deliveries_fini(&checker->deliveries);
+    for (uint32_t i = 0; i < checker->member_count; i++)
+        free(checker->instances[i].joined_at);
     free(checker->instances);
     free(checker);
 }
@@ -269,6 +272,9 @@ void checker_leaving(struct checker *checker, uint64_t now, uint32_t member)
 
 void checker_left(struct checker *checker, uint64_t now, uint32_t member)
 {
+    struct checker_instance *instance = &checker->instances[member];
+    if (!instance->joined_at)
+        instance->joined_at = sim_allocate(checker->member_count, sizeof *instance->joined_at);
     end_instance(checker, now, member, TRUTH_LEFT);
 }
 
@@ -422,6 +428,25 @@ static void check_resurrection(struct checker *checker, uint64_t now, uint32_t v
                         seconds(now - ended), seconds(checker->bounds.crash));
 }
 
+static void check_old_leave(struct checker *checker, uint64_t now, uint32_t viewer,
+                            enum member_event_type type, uint32_t member)
+{
+    const struct checker_instance *instance = &checker->instances[member];
+    if (!instance->joined_at || !checker->healthy || viewer == member ||
+        truth_of(checker, member) != TRUTH_RUNNING || truth_of(checker, viewer) != TRUTH_RUNNING)
+        return;
+    if (type == MEMBER_EVENT_JOIN) {
+        instance->joined_at[viewer] = now;
+        checker_note_active(checker, INVARIANT_OLD_LEAVE);
+    }
+    uint64_t joined_at = instance->joined_at[viewer];
+    if (type == MEMBER_EVENT_LEAVE && now > instance->ended + checker->bounds.spread &&
+        joined_at > later(instance->started, checker->healthy_since))
+        checker_violate(checker, INVARIANT_OLD_LEAVE, now, viewer, member,
+                        "a running member was declared left %.1f s after it was seen to return",
+                        seconds(now - joined_at));
+}
+
 /* Notes the checks that apply because a viewer has just learned that a member is gone. */
 static void note_departure(struct checker *checker, enum member_event_type type, uint32_t member)
 {
@@ -456,6 +481,7 @@ void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer
         checker_violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, subject,
                         "%s was delivered for a member that was listed as %s",
                         member_event_name(type), member_status_name(before));
+    check_old_leave(checker, now, viewer, type, subject);
     if (type == MEMBER_EVENT_FAILED)
         check_expectation(checker, now, viewer, subject);
     if (type == MEMBER_EVENT_FAILED || type == MEMBER_EVENT_LEAVE) {

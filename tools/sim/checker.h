@@ -18,6 +18,9 @@
  *                    that is listed as failed, unless it was listed so before it died, at a
  *                    previous address or by an isolated member, or a fault of the links or a clock,
  *                    or a long pause, may have left some member with an outdated list.
+ *   old leave        A member that has seen a leaver return on a healthy network does not declare it
+ *                    left while it runs and the network stays healthy, once the gossip about the
+ *                    previous instance has had time to spread.
  *   going back       The incarnation and Lamport clocks of an instance never decrease.
  *   delivered twice  No event or query reaches an instance twice.
  *   queue limit      Every queue and table of an instance stays within its limit.
@@ -163,6 +166,7 @@ enum invariant {
     INVARIANT_CRASH_KNOWN,
     INVARIANT_LEAVE_KNOWN,
     INVARIANT_RESURRECTION,
+    INVARIANT_OLD_LEAVE,
     INVARIANT_MONOTONIC_CLOCKS,
     INVARIANT_DELIVERED_TWICE,
     INVARIANT_QUEUE_LIMIT,
@@ -198,6 +202,8 @@ struct checker_instance { /* a member's current or most recent instance */
     bool stays_failed;    /* No member listed it as gone before it ended, or provisionally. */
     bool detected;        /* No member has listed it as alive since its crash. */
     uint64_t clocks[4];   /* last seen incarnation and three Lamport clocks */
+    /* Owned; when each viewer last saw it join. NULL until one of its instances has left. */
+    uint64_t *joined_at;
 };
 
 struct checker_limits {

@@ -617,3 +617,31 @@ TEST_F(responses_are_expected_only_from_members_that_ran_throughout, begin, end)
     checker_coverage(checker, &events, &answers);
     assert_int_equal(answers.expected, 0);
 }
+
+/* --- old leave --- */
+
+/* Member 4 leaves unnoticed by member 3, and returns. So far, only member 0 has seen that. */
+static void leave_and_return(void)
+{
+    leave_heard_by(3);
+    advance(SECONDS(5));
+    checker_started(checker, now, 4, 0, false);
+    advance(SECONDS(1));
+    event(0, MEMBER_EVENT_JOIN, 4);
+}
+
+TEST_F(leave_after_a_return_is_a_violation, begin, end)
+{
+    leave_and_return();
+    event(0, MEMBER_EVENT_LEAVE, 4);
+    assert_violated(INVARIANT_OLD_LEAVE, 0, 4);
+}
+
+TEST_F(late_leave_and_second_leave_violate_nothing, begin, end)
+{
+    leave_and_return();
+    event(3, MEMBER_EVENT_LEAVE, 4);
+    checker_leaving(checker, now, 4);
+    event(0, MEMBER_EVENT_LEAVE, 4);
+    assert_false(checker->violation.found);
+}

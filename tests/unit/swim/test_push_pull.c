@@ -185,8 +185,12 @@ TEST(death_at_a_previous_address_does_not_affect_the_current_instance)
         swim_node_add_peers(node, 3);
         receive_member(node, 2, 102, ends[i]);
         assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
+        assert_int_equal(node->swim->departure_check.count, 0);
         receive_member(node, 2, 2, ends[i]);
-        assert_int_not_equal(swim_node_state_of(node, 2), NODE_ALIVE);
+        if (ends[i] == NODE_LEFT)
+            assert_int_equal(node->swim->departure_check.count, 1);
+        else
+            assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
         swim_node_free(node);
     }
 }

@@ -219,7 +219,8 @@ TEST(suspect_states_from_push_pull_count_as_one_reporter)
 TEST(dead_state_from_push_pull_only_makes_a_member_suspect)
 {
     static const enum node_state gossiped[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT, NODE_ALIVE};
-    static const enum node_state seen[] = {NODE_SUSPECT, NODE_SUSPECT, NODE_LEFT, NODE_ALIVE};
+    /* A leave waits for its departure check. */
+    static const enum node_state seen[] = {NODE_SUSPECT, NODE_SUSPECT, NODE_ALIVE, NODE_ALIVE};
     for (int i = 0; i < 4; i++) {
         struct swim_node *node = swim_node_with_peers(10, NULL);
         swim_node_receive_state(node, 2, 1, gossiped[i]);
