@@ -86,3 +86,7 @@ def test_a_sender_reports_its_own_interrupted_event_if_that_has_moved():
 
 def test_an_event_that_a_partition_cuts_off_in_flight_may_expire():
     assert_passes("event-cut-off", 98603430)
+
+
+def test_an_exclusion_of_a_leaving_member_is_judged_when_it_is_made():
+    assert_passes("excluded-while-leaving", 1455055440)

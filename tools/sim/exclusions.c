@@ -392,25 +392,29 @@ static void check_member(struct simulation *simulation, const struct machine *vi
     struct pair *pair = pair_of(simulation, viewer->number, subject);
     uint64_t now = machine_now(simulation, viewer);
     check_duration(simulation, viewer, subject);
-    /* A failure or a move ends a verdict. A member can fail and return within one step. */
-    bool may_have_failed = pair->excluded && !view->unreachable && view->age == 0;
-    /* The status "leaving" only hides a verdict, which shows again if the leave is refuted. */
+    /* The status "leaving" only hides a verdict, which shows again if the leave is refuted. It has to
+     * be judged when it is made, while its cause is recent. */
     bool is_hidden = view->status == STATUS_LEAVING;
+    bool is_excluded =
+        view->unreachable ||
+        (is_hidden && simulation_find_record(simulation, viewer->number, subject)->unreachable);
+    /* A failure or a move ends a verdict. A member can fail and return within one step. */
+    bool may_have_failed = pair->excluded && !is_excluded && view->age == 0;
     bool is_forgotten = (view->status != STATUS_ALIVE && !is_hidden) || address != pair->address;
-    if (is_forgotten || is_hidden || pair->excluded)
+    if (is_forgotten || pair->excluded)
         pair->ended_at = is_forgotten ? 0 : now;
-    if (is_forgotten || is_hidden || may_have_failed) {
+    if (is_forgotten || may_have_failed) {
         pair->excluded = false;
         pair->changed_at = 0;
         pair->address = address;
     }
-    if (view->unreachable == pair->excluded)
+    if (is_excluded == pair->excluded)
         return;
-    if (view->unreachable)
+    if (is_excluded)
         begin_exclusion(simulation, viewer, subject);
     else if (pair->recurred && now - pair->changed_at < HOLD_DOWN_MIN_NS)
         violate(simulation, viewer->number, subject, "excluded again, but not held down");
-    pair->excluded = view->unreachable;
+    pair->excluded = is_excluded;
     pair->changed_at = now;
 }
 
