@@ -147,11 +147,11 @@ def write_certificate(directory):
 
 
 @contextlib.contextmanager
-def shipped_site(cluster, tcp=False):
-    """A site with the proxy of `serf setup proxy` on each version of HAProxy: for HTTP and HTTPS, or else for TCP."""
+def shipped_site(cluster, *protocols):
+    """A site with the proxy of `serf setup proxy` on each version of HAProxy, for each of the protocols."""
     require_nft()
     if not proxies.find("haproxy"):
         pytest.skip("haproxy is not installed")
-    options = [["-tcp"]] if tcp else [[], [f"-cert={write_certificate(cluster.directory)}"]]
+    options = {"http": [], "https": [f"-cert={write_certificate(cluster.directory)}"], "tcp": ["-tcp"]}
     with contextlib.ExitStack() as stack:
-        yield Site(cluster, [recipe for flags in options for recipe in proxies.shipped(*flags)], stack)
+        yield Site(cluster, [recipe for protocol in protocols for recipe in proxies.shipped(*options[protocol])], stack)

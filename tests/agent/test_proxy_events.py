@@ -1,7 +1,7 @@
 """No new request through the proxy of `serf setup proxy` fails in any event that docs/haproxy.md lists.
 
-Each event runs under steady GETs and POSTs, on new and kept connections, to HTTP and HTTPS proxies on each version of
-HAProxy at once. A crash happens between requests, because those in flight are not covered."""
+Each event runs under steady GETs and POSTs, on new and kept connections, to each version of HAProxy at once.
+A crash happens between requests, because those in flight are not covered."""
 
 import subprocess
 from pathlib import Path
@@ -17,9 +17,9 @@ from web_machines import WebMachine, firewall
 pytestmark = pytest.mark.unsanitized
 
 
-@pytest.fixture(name="site")
-def _site(cluster):
-    with shipped_site(cluster) as site:
+@pytest.fixture(name="site", params=["http", pytest.param("https", marks=pytest.mark.slow)])
+def _site(request, cluster):
+    with shipped_site(cluster, request.param) as site:
         yield site
 
 
@@ -160,7 +160,7 @@ EVENTS = [a_service_crashes, a_machine_dies, a_machine_joins, a_machine_reboots,
 @pytest.mark.parametrize("event", EVENTS)
 def test_no_new_request_fails_or_is_repeated_when(site, event):
     site.start(2)
-    with site.no_request_fails("/counted"):
+    with site.no_request_fails("/counted", rate=40):
         event(site)
     assert site.received("GET /counted") + site.received("POST /counted") == sum(load.sent for load in site.loads.values())
 

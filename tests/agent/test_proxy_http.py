@@ -35,7 +35,7 @@ AS_NOBODY = {"user": NOBODY, "group": NOBODY, "extra_groups": []}
 
 @pytest.fixture(name="site")
 def _site(cluster):
-    with shipped_site(cluster) as site:
+    with shipped_site(cluster, "http", "https") as site:
         yield site
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 import proxies
-from agents import OURS, TIMEOUT_S, next_host, timeout_after, wait_until
+from agents import OURS, TIMEOUT_S, next_host, run, timeout_after, wait_until
 from namespace import NEEDS_ROOT, NOBODY, can_switch_user
 from proxy_site import shipped_site
 from steady_requests import request
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.unsanitized
 
 @pytest.fixture(name="site")
 def _site(cluster):
-    with shipped_site(cluster, tcp=True) as site:
+    with shipped_site(cluster, "tcp") as site:
         yield site
 
 
@@ -181,6 +181,12 @@ def test_a_new_connection_gets_past_a_dead_machine_that_is_still_listed(site):
     with dying.dead():
         for _ in range(4):
             assert site.each(lambda connection: request(connection, "GET")) == site.everywhere((200, f"{survivor.host} 0"))
+
+
+def test_the_kernels_timeout_is_the_one_that_the_manual_states(built):
+    """The tests above assert that connections end, but not when."""
+    seconds, = re.findall(r"tcp-ut (\d+)s", run(OURS, "setup", "proxy", "-print", "-tcp", "-listen=5432", "db").stdout)
+    assert f"ends after about {seconds} s" in proxies.read("docs/haproxy.md")
 
 
 def test_there_is_no_last_resort(site):
