@@ -139,8 +139,9 @@ class Site:
 
 def write_certificate(directory):
     """Writes a new certificate as certbot does, with the link of docs/haproxy.md, and returns the path for -cert."""
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=web",
-                    "-keyout", "privkey.pem", "-out", "fullchain.pem"], cwd=directory, check=True, capture_output=True)
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                    "-subj", "/CN=web", "-keyout", "privkey.pem", "-out", "fullchain.pem"],
+                   cwd=directory, check=True, capture_output=True)
     with contextlib.suppress(FileExistsError):
         (directory / "fullchain.pem.key").symlink_to("privkey.pem")
     return directory / "fullchain.pem"

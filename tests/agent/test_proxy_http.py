@@ -142,9 +142,10 @@ def test_the_application_and_the_log_get_the_real_client_also_across_a_reload(si
     check("POST")
     site.reload()
     check("GET")
+    line = re.compile(r"(?m)^(\S+):\d+ .* web/web-0.* 200 .*/headers")
     for proxy in site.proxies.values():
-        wait_until(lambda: ((seen := sorted(re.findall(r"(?m)^(\S+):\d+ .* web/web-0.* 200 .*/headers", proxy.log.read_text("utf-8"))))
-                            == sorted(addresses * 3), seen), "each request is logged with its client and its instance")
+        wait_until(lambda: ((seen := sorted(line.findall(proxy.log.read_text("utf-8")))) == sorted(addresses * 3), seen),
+                   "each request is logged with its client and its instance")
         assert proxy.log.read_text("utf-8").count("/headers") == len(addresses) * 3
 
 
@@ -163,7 +164,8 @@ def test_a_reload_picks_up_a_renewed_certificate(site):
     site.start_proxies()
     renewed = write_certificate(site.cluster.directory).read_text("ascii")
     site.reload()
-    assert {ssl.get_server_certificate((proxies.HOST, proxy.port)) for proxy in site.proxies.values() if has_tls(proxy)} == {renewed}
+    served = {ssl.get_server_certificate((proxies.HOST, proxy.port)) for proxy in site.proxies.values() if has_tls(proxy)}
+    assert served == {renewed}
 
 
 # --- the process ---
@@ -178,7 +180,8 @@ def test_the_worker_is_not_root_and_only_its_user_can_reach_the_relay(site):
     for proxy in site.proxies.values():
         ids = subprocess.check_output(["ps", "-o", "ruid=,euid=,rgid=,egid=", "--ppid", str(proxy.pid)]).split()
         assert list(map(int, ids)) == [user.pw_uid, user.pw_uid, user.pw_gid, user.pw_gid]
-    assert [(path.owner(), path.stat().st_mode & 0o777) for path in directory.iterdir()] == [("haproxy", 0o600)] * len(site.proxies)
+    sockets = [(path.owner(), path.stat().st_mode & 0o777) for path in directory.iterdir()]
+    assert sockets == [("haproxy", 0o600)] * len(site.proxies)
     assert "@serf-proxy" not in Path("/proc/net/unix").read_text("utf-8", "replace")
 
 
@@ -270,7 +273,8 @@ def test_a_client_that_never_finishes_its_request_is_turned_away(site):
     """As the manual says, HAProxy 2.6 waits for an hour once it has begun to forward a body."""
     site.start(1)
     post = b"POST /unfinished HTTP/1.1\r\nHost: web\r\nContent-Length: 1000000\r\n\r\n"
-    trickles = {site.stack.enter_context(socket.create_connection((proxies.HOST, proxy.port))): b"" for proxy in site.proxies.values()}
+    trickles = {site.stack.enter_context(socket.create_connection((proxies.HOST, proxy.port))): b""
+                for proxy in site.proxies.values()}
     for proxy in site.proxies.values():
         is_recent = subprocess.run([proxy.executable, "-cc", "version_atleast(3.0)"], check=False).returncode == 0
         stalled_upload = [(post + bytes(100_000), b"")] if is_recent else []

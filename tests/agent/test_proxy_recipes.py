@@ -139,7 +139,8 @@ def test_no_request_fails_while_the_listen_queues_are_full(site):
             dict.fromkeys(site.proxies, (200, "100000"))
 
 
-@pytest.mark.parametrize("recipe", [each for each in proxies.recipes() if each.program != "haproxy"], ids=lambda recipe: recipe.name)
+@pytest.mark.parametrize("recipe", [each for each in proxies.recipes() if each.program != "haproxy"],
+                         ids=lambda recipe: recipe.name)
 def test_a_recipe_has_the_settings_that_the_manual_explains(recipe):
     """This covers the values that affect only how long a request takes."""
     section = re.search(rf"(?ims)^### Settings for {recipe.program}\n(.*?)^#", proxies.read("docs/load-balancers.md"))[1]
@@ -154,6 +155,6 @@ def test_a_recipe_has_the_settings_that_the_manual_explains(recipe):
                          ids=lambda recipe: recipe.name)
 def test_an_haproxy_recipe_has_the_timeouts_and_retries_of_the_shipped_template(recipe, built):
     def settings(text):
-        text = re.sub("#.*", "", text)
-        return set(re.findall(r"(?:timeout (?:connect|server|tunnel)|retries|redispatch|http-reuse|srvtcpka-\w+|tcp-ut) \w+", text))
+        setting = r"(?:timeout (?:connect|server|tunnel)|retries|redispatch|http-reuse|srvtcpka-\w+|tcp-ut) \w+"
+        return set(re.findall(setting, re.sub("#.*", "", text)))
     assert settings(recipe.text) == settings(run(OURS, "setup", "proxy", "-print", "web").stdout) != set()

@@ -91,7 +91,8 @@ class PostgreSQL:
         data = Path(site.stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
         shutil.chown(data, NOBODY)
         options = {"user": NOBODY, "cwd": data, "env": {}}
-        subprocess.run([self.programs / "initdb", "--no-sync", "-U", "postgres", data], check=True, capture_output=True, **options)
+        subprocess.run([self.programs / "initdb", "--no-sync", "-U", "postgres", data], check=True, capture_output=True,
+                       **options)
         (data / "pg_hba.conf").write_text("host all all 127.0.0.0/8 trust\n", "ascii")
         Process(site, self.programs / "postgres", "-F", "-D", data, "-k", data, "-h", self.host, "-p", PORT,
                 **options).wait_output("ready to accept")

@@ -18,7 +18,8 @@ from nginx import without_privileges
 from prometheus_server import PrometheusServer
 
 EXAMPLES = dict(re.findall(r"(?ms)^`([\w.-]+\.tmpl)`:\n\n```\n(.*?)^```$",
-                           "".join((REPOSITORY / "docs" / page).read_text("utf-8") for page in ("render.md", "load-balancers.md"))))
+                           "".join((REPOSITORY / "docs" / page).read_text("utf-8")
+                                   for page in ("render.md", "load-balancers.md"))))
 EXAMPLES["haproxy.cfg.tmpl"] = (REPOSITORY / "examples/haproxy.cfg.tmpl").read_text("utf-8")
 
 WEB = "-tag=svc:web=80:passing"
