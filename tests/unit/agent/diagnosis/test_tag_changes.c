@@ -94,3 +94,11 @@ TEST(other_changes_of_a_service_are_put_into_words)
     assert_update("svc:main=1:standby svc:copy=1:passing", "svc:main=1:passing svc:copy=1:standby",
                   "went on standby for copy, now serves main");
 }
+
+TEST(a_deploy_and_its_version_are_put_into_words)
+{
+    assert_update("v=1", "v=1 serf:deploy:db:3f2b=v2", "began deploying db v2");
+    assert_update("v=1 serf:deploy:db:3f2b=v2", "v=1", "is no longer deploying db v2");
+    assert_update("v=1 serf:version:db=v1", "v=1", "");
+    assert_update("v=1", "v=1 serf:version:db=v2", "now has db v2");
+}
