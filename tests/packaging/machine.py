@@ -69,13 +69,14 @@ class Machine:
         for cgroup in self.cgroups:
             cgroup.mkdir()
         with open(self.log, "ab") as log:
-            # A private /run keeps the locks and mounts of systemd-nspawn away from the host.
+            # A private /run keeps the locks and mounts of systemd-nspawn away from the host. Podman inside the machine
+            # needs cgroup v2 and bpf, as a real Debian has them.
             self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig=TERM",
+                ["setpriv", "--pdeathsig=TERM", "env", "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1",
                  "unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs /run && exec "$@"', "sh",
                  "systemd-nspawn", "--boot", f"--directory={self.root}", f"--machine={self.name}", "--register=no",
                  "--keep-unit", f"--network-bridge={BRIDGE}", "--resolv-conf=off", "--timezone=off",
-                 "--link-journal=no", "--console=read-only"],
+                 "--link-journal=no", "--console=read-only", "--system-call-filter=bpf"],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=self._enter_cgroups)
         wait_until(self._has_booted, f"{self.name} has booted")
 

@@ -339,7 +339,7 @@ def test_the_example_for_podman_replaces_a_container_that_outlives_the_script(si
     # The machine is itself a container, and has no registry to pull from.
     machine.write("/etc/containers/storage.conf", '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n')
     machine.write("/etc/containers/containers.conf",
-                  '[containers]\nkeyring=false\ndefault_ulimits=["nofile=1024:1024", "nproc=4096:4096"]\ncgroups="disabled"\n')
+                  '[containers]\nkeyring=false\ndefault_ulimits=["nofile=1024:1024", "nproc=4096:4096"]\npids_limit=0\n')
     for tag in ("v1", "2.0_7"):
         machine.must(f"""echo {tag} >index.html && tar -c index.html -C /bin busybox | sudo podman import \\
             --change 'CMD ["/busybox", "httpd", "-f", "-p", "8000"]' --change 'STOPSIGNAL 9' - registry.example/team/web:{tag}""")
