@@ -1,9 +1,11 @@
 """Runs examples/pod-proxy on a real Kubernetes cluster, and counts failed and delayed requests.
 
-Two steady streams of requests start in a client's pod: one goes through its proxy, and the other through the Service.
-The figures that the tests record are those of docs/performance.md."""
+Three steady streams of requests start in a client's pod: through its proxy, through the Service, and through the
+control, which is the same HAProxy on a headless Service. The figures that the tests record are those of
+docs/performance.md."""
 
 import contextlib
+import json
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +18,7 @@ from containers import require_image, version
 from dns_client import ask
 from localcluster import kernel
 from name_server import SERVFAIL
+from pod_proxy import control_config
 from real import cluster
 from real.namespace import Namespace
 from real.reader import Reader
@@ -25,6 +28,7 @@ pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
 PROXY_IMAGE = "cserf-haproxy:example"
 LOCALHOST = "127.0.0.1"
+CONTROL = "127.0.0.2"
 PORT = 8080
 REQUESTS_PER_S = 50
 REQUEST_TIMEOUT_S = 5
@@ -44,7 +48,22 @@ def _namespace(tmp_path_factory, private_network):
         first = reader.commands.index("kubectl apply -k examples/pod-proxy")
         for command in reader.commands[first:first + 4]:
             reader.run(command)
+        add_control(namespace)
         yield namespace
+
+
+def add_control(namespace):
+    """Gives each client a copy of its proxy's container, so that both have the same image and resources."""
+    namespace.must("expose", "deployment/web", "--name=web-pods", "--cluster-ip=None", f"--port={PORT}")
+    namespace.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "control"},
+                      "data": {"haproxy.cfg": control_config().replace(f"bind {LOCALHOST}", f"bind {CONTROL}")}})
+    pod = namespace.get("deployment/client")["spec"]["template"]["spec"]
+    proxy, = (container for container in pod["initContainers"] if container["name"] == "haproxy")
+    pod["initContainers"].append({**json.loads(json.dumps(proxy).replace(LOCALHOST, CONTROL)), "name": "control",
+                                  "volumeMounts": [{"name": "control", "mountPath": "/config"}]})
+    pod["volumes"].append({"name": "control", "configMap": {"name": "control"}})
+    namespace.must("patch", "deployment/client", "--type=merge", "--patch", json.dumps({"spec": {"template": {"spec": pod}}}))
+    namespace.wait_rolled_out("deployment/client")
 
 
 class ClientPod:
@@ -52,7 +71,7 @@ class ClientPod:
 
     def __init__(self, namespace, name, network):
         self.namespace, self.name, self.network = namespace, name, network
-        self.routes = {"proxy": LOCALHOST, "Service": namespace.get("service", "web")["spec"]["clusterIP"]}
+        self.routes = {"proxy": LOCALHOST, "control": CONTROL, "Service": namespace.get("service", "web")["spec"]["clusterIP"]}
 
     def _enter(self):
         """Moves the calling thread, so the main thread must not call it."""
@@ -122,14 +141,14 @@ def summary(load, began, ended):
 
 
 @pytest.mark.parametrize("node", ["node-1", "node-2", "node-3"])
-def test_a_lost_node_fails_requests_through_the_service_but_none_through_the_proxy(namespace, node, record_property):
+def test_a_lost_node_fails_requests_through_the_service_but_none_through_either_proxy(namespace, node, record_property):
     pods, survivors = web_pods(namespace), web_pods(namespace, not_on=node)
     assert len(survivors) < len(pods)
     with client_pod(namespace, not_on=node) as client, contextlib.ExitStack() as outage:
-        with client.load("proxy") as proxy, client.load("Service") as service:
-            wait_served_by(proxy, pods)
-            wait_served_by(service, pods)
-            with proxy.paused(), service.paused():
+        with client.load("proxy") as proxy, client.load("control") as control, client.load("Service") as service:
+            for load in (control, service, proxy):
+                wait_served_by(load, pods)
+            with proxy.paused(), control.paused(), service.paused():
                 outage.callback(namespace.cluster.set_connected, node, True)
                 namespace.cluster.set_connected(node, False)
                 began = time.monotonic()
@@ -138,11 +157,14 @@ def test_a_lost_node_fails_requests_through_the_service_but_none_through_the_pro
             assert ready_endpoints(namespace) == set(pods.values())
             wait_served_by(proxy, survivors)
             printed = len(client.wget_results())  # by now, a request that wget had in flight has ended
+            wait_served_by(control, survivors)
             wait_served_by(service, survivors)
         ended = max(result.started for result in service.results if result.error)
         record_property("through the proxy:", summary(proxy, began, ended))
+        record_property("through the control:", summary(control, began, ended))
         record_property("through the Service:", summary(service, began, ended))
         assert not proxy.errors()
+        assert not control.errors()
         assert set(client.wget_results()[printed:]) == set(survivors)
         log = namespace.must("logs", client.name, "--container=serf")
         assert all(f"{name} is unreachable" in log for name in set(pods) - set(survivors))
@@ -156,16 +178,25 @@ def test_a_rolling_update_fails_no_request_through_the_proxy(namespace):
     assert not proxy.errors()
 
 
-def test_the_proxy_falls_back_on_the_service_if_a_firewall_blocks_gossip(namespace):
+def test_the_container_of_the_proxy_may_bind_port_80(namespace):
+    assert namespace.must("exec", "deployment/client", "--container=haproxy", "--",
+                          "cat", "/proc/sys/net/ipv4/ip_unprivileged_port_start") == "0\n"
+
+
+def test_a_rolling_update_that_begins_as_a_firewall_blocks_gossip_fails_no_request(namespace, record_property):
+    """Until the sidecar is isolated, it lists pods that are gone, and only the Service knows the new ones."""
     with client_pod(namespace) as client, contextlib.ExitStack() as firewall:
         with client.load("proxy") as proxy:
             client.call(subprocess.run, ["nft", "--file=-"], input=BLOCK_GOSSIP, text=True, check=True)
             firewall.callback(client.call, subprocess.run, ["nft", "delete", "table", "ip", "gossip"], check=True)
-            wait_until(lambda: client.lookup().result == SERVFAIL, "the sidecar is isolated", 450)
-            wait_until(lambda: "Running on backup" in namespace.must("logs", client.name, "--container=haproxy", "--tail=1"),
-                       "HAProxy has dropped the last pod")
-            wait_served_by(proxy, web_pods(namespace))
-            namespace.must("rollout", "restart", "deployment/web")  # so that only the Service knows the pods
+            began = time.monotonic()
+            # All pods are replaced at once, so that they are gone before the sidecar has given up on them.
+            namespace.must("patch", "deployment/web", "--patch", '{"spec": {"strategy": {"rollingUpdate": {"maxSurge": "100%"}}}}')
+            namespace.must("rollout", "restart", "deployment/web")
             namespace.wait_rolled_out("deployment/web")
             wait_served_by(proxy, web_pods(namespace))
+            record_property("old pods that the sidecar listed after the Service took over:", len(client.lookup().texts))
+            wait_until(lambda: client.lookup().result == SERVFAIL, "the sidecar is isolated", 450)
+            wait_served_by(proxy, web_pods(namespace))
+        record_property("through the proxy:", summary(proxy, began, time.monotonic()))
         assert not proxy.errors()
