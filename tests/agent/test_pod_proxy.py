@@ -68,11 +68,11 @@ def _start_proxy(names, tmp_path):
                                                                env=environment(POD_NAMESPACE="shop"), stderr=log))
             stack.callback(lambda: print(proxy_log(tmp_path)))
             stack.callback(haproxy.kill)
-            listeners = ["ss", "-Htln", "src", f"{LOCALHOST}:{port}"]  # In TCP mode, a trial connection would be forwarded.
+            listeners = ["ss", "-Htln", "src", f"{LOCALHOST}:{port}"]  # In TCP mode, a probe would be forwarded.
             wait_until(lambda: haproxy.poll() is not None or subprocess.check_output(listeners), "HAProxy listens")
             assert haproxy.poll() is None, proxy_log(tmp_path)
             if SERVICE in names.addresses:
-                wait_until(lambda: "web/service administratively READY" in proxy_log(tmp_path), "HAProxy has resolved the Service")
+                wait_until(lambda: "web/service administratively READY" in proxy_log(tmp_path), "the Service is resolved")
         yield start
 
 

@@ -191,7 +191,8 @@ def test_a_rolling_update_that_begins_as_a_firewall_blocks_gossip_fails_no_reque
             firewall.callback(client.call, subprocess.run, ["nft", "delete", "table", "ip", "gossip"], check=True)
             began = time.monotonic()
             # All pods are replaced at once, so that they are gone before the sidecar has given up on them.
-            namespace.must("patch", "deployment/web", "--patch", '{"spec": {"strategy": {"rollingUpdate": {"maxSurge": "100%"}}}}')
+            namespace.must("patch", "deployment/web",
+                           "--patch", '{"spec": {"strategy": {"rollingUpdate": {"maxSurge": "100%"}}}}')
             namespace.must("rollout", "restart", "deployment/web")
             namespace.wait_rolled_out("deployment/web")
             wait_served_by(proxy, web_pods(namespace))
