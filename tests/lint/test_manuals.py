@@ -54,7 +54,7 @@ def test_serf_1_has_every_command():
 def test_serf_1_has_the_options_of_the_connection():
     shown = set(re.findall(r"(?m)^\| `(-rpc-[a-z]+)=", read("docs", "commands.md")))
     for command in COMMANDS:
-        if command not in ("agent", "health", "keygen", "version"):
+        if command not in ("agent", "health", "keygen", "setup", "version"):
             assert {name for name in options(command) if name.startswith("-rpc-")} == shown
 
 

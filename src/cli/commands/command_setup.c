@@ -183,12 +183,18 @@ static bool run_subcommand(int argc, char **argv, struct buffer *error)
                                  "and paste it at the prompt. The cluster's key may now be in your "
                                  "shell's history and in sudo's log, so consider rotating it");
     for (size_t i = 0; i < sizeof subcommands / sizeof *subcommands; i++)
-        if (strcmp(argv[0], subcommands[i].name) == 0)
-            return parse(&subcommands[i], argc, argv, &parsed, error) &&
+        if (strcmp(argv[1], subcommands[i].name) == 0)
+            return parse(&subcommands[i], argc - 1, argv + 1, &parsed, error) &&
                    validate(&subcommands[i], &parsed, error) &&
                    subcommands[i].run(&parsed.options, error);
+    if (flags_parse(NULL, 0, 2, argv, error) < 0) {
+        buffer_append_text(error, "; options go after the subcommand");
+        command_print_flag_error(&command_setup, buffer_text(error));
+        buffer_reset(error);
+        return false;
+    }
     return buffer_refuse(error, "expected cluster, join, token, service or proxy, but got \"%s\"",
-                         argv[0]);
+                         argv[1]);
 }
 
 static int run(int argc, char **argv)
@@ -196,7 +202,7 @@ static int run(int argc, char **argv)
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (argc < 2)
         return client_usage_error(NULL, &command_setup, "A subcommand must be specified.");
-    if (run_subcommand(argc - 1, argv + 1, &error))
+    if (run_subcommand(argc, argv, &error))
         return 0;
     fflush(stdout);
     error.code = ERROR_UNSPECIFIED; /* the usual hints name options that setup does not have */
