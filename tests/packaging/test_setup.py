@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from agents import REPOSITORY, timeout_after, wait_until
+from agents import REPOSITORY, timeout_after
 from machine import booted
 from manual import code_block
 from walkthrough import ADDRESSES, EXAMPLES, Site, passage
@@ -337,7 +337,8 @@ def test_the_example_for_podman_replaces_a_container_that_outlives_the_script(si
     machine = site.webs[1]
     machine.must(f"sudo apt install -y podman runc && sudo install {EXAMPLES}/podman /srv/web/release")
     # The machine is itself a container, and has no registry to pull from.
-    machine.write("/etc/containers/storage.conf", '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n')
+    machine.write("/etc/containers/storage.conf",
+                  '[storage]\ndriver="vfs"\nrunroot="/run/containers"\ngraphroot="/var/lib/containers"\n')
     machine.write("/etc/containers/containers.conf",
                   '[containers]\nkeyring=false\ndefault_ulimits=["nofile=1024:1024", "nproc=4096:4096"]\npids_limit=0\n')
     for tag in ("v1", "2.0_7"):
@@ -348,7 +349,7 @@ def test_the_example_for_podman_replaces_a_container_that_outlives_the_script(si
     for version, status, served in (("v1", 0, "v1"), ("2.0+7", 0, "2.0_7"), ("v404", 1, "2.0_7")):
         done = machine.run(f"sudo serf deploy -min-healthy=0 -settle=3s web {version}")
         assert done.returncode == status, done.stdout + done.stderr + machine.journal()
-        wait_until(lambda: machine.run("systemctl is-active serf-deploy@web").stdout in ("inactive\n", "failed\n"), "the unit stops")
+        machine.wait("systemctl is-active serf-deploy@web | grep -E 'inactive|failed'")
         assert machine.must("curl -s http://127.0.0.1:8000/") == f"{served}\n"
     machine.must("sudo podman rm --force web")
 
@@ -364,4 +365,5 @@ def test_setup_works_right_after_make_install(site):
         set_up(machine, command)
     machine.must("curl -f http://10.0.0.1/ && sudo serf deploy -min-healthy=0 -settle=1s web v2")
     assert machine.must("systemctl show --value -p NoNewPrivileges serf") == "yes\n"
-    machine.must("sudo sh -c 'systemctl stop \"serf*\"; find /usr/local /etc/systemd /var/lib -name \"*serf*\" -prune -exec rm -r {} +'")
+    machine.must("sudo systemctl stop 'serf*'")
+    machine.must("sudo find /usr/local /etc/systemd /var/lib -name '*serf*' -prune -exec rm -r {} +")

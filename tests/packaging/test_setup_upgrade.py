@@ -40,7 +40,8 @@ def test_copied_recipes_survive_the_upgrade_and_can_be_replaced_and_restored(tmp
             machine.must("mkdir new && mv *.deb new")
             shutil.copy(old_package, machine.root / "home" / USER)
         # Without reading a POST's body, the application would reset some connections.
-        site.follow(old_page.partition("## Set up alerts")[0].replace("    return [", '    environ["wsgi.input"].read()\n    return ['))
+        old_page = old_page.replace("    return [", '    environ["wsgi.input"].read()\n    return [')
+        site.follow(old_page.partition("## Set up alerts")[0])
 
         with no_request_fails():
             install(site, "new")

@@ -53,8 +53,9 @@ TEST(a_later_format_asks_for_an_upgrade)
 TEST(seeds_are_distinct_and_limited)
 {
     struct join_token token = {0};
-    for (uint16_t i = 0; i < 4 * JOIN_SEEDS_MAX; i++)
-        join_token_add_seed(&token, &(struct endpoint){.address_size = 4, .port = i / 2});
+    for (int i = 0; i < 4 * JOIN_SEEDS_MAX; i++)
+        join_token_add_seed(&token,
+                            &(struct endpoint){.address_size = 4, .port = (uint16_t)(i / 2)});
     assert_int_equal(token.seed_count, JOIN_SEEDS_MAX);
     assert_int_equal(token.seeds[1].port, 1);
 }
