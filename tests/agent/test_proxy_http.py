@@ -239,8 +239,9 @@ def test_responses_and_websockets_survive_five_quiet_minutes_with_an_outage_a_dr
     responses = [start_request(site, method, path, 300) for method in ("GET", "POST") for path in ("/slow/300", "/pause/300")]
     with machine.dead():
         time.sleep(1)  # the duration of the fault
-    site.agents[0].cli("maint", "-enable")
     site.reload()
+    site.agents[0].cli("maint", "-enable")
+    site.wait_servers([])
     site.agents[0].kill()
     assert [statuses() for statuses in responses] == [site.everywhere(200)] * 4
     for name, websocket in websockets.items():
