@@ -289,7 +289,7 @@ def test_what_does_not_return_from_a_patch_night_stays_an_outage(site):
     wait_until(lambda: "=> 6 @" in site.query('sum(serf_service_healthy_instances{service="web"})'),
                "Prometheus has three healthy views")
     web.must("sudo mv /etc/serf/service-web.json /root && sudo systemctl disable backup")
-    for machine in site.machines:
+    for machine in site.machines[::-1]:  # The others see web-2 leave, and so do not miss it.
         machine.power_off()
     site.lb.boot()
     web.boot()
