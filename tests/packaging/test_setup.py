@@ -291,6 +291,8 @@ def test_proxies_run_beside_each_other_and_an_existing_haproxy(site):
     make_certificate(lb)
     lb.must("! curl --cacert /srv/cert https://localhost/ && sudo systemctl reload serf-proxy@web")
     lb.wait("curl -f --cacert /srv/cert https://localhost/")
+    worker = "pgrep -n -P $(systemctl show --value -p MainPID serf-proxy@web)"
+    assert len(set(lb.must("sudo sh -e", f"systemctl reload serf-proxy@web; {worker}\n" * 5).split())) == 5
     assert lb.must(existing) == before
 
 
