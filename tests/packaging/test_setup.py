@@ -122,7 +122,7 @@ def test_the_token_follows_a_key_rotation_and_appears_neither_on_the_terminal_no
     old = form_cluster(first, second)
     first.must("sudo sh -e", "\n".join(re.findall(r"(?m)^# (.*)", code_block("encryption.md", "keys -install"))))
     assert "wrong key" in refusal(third, "join", old)
-    token = set_up(second, "token")
+    token, = set(on_each([second] * 3, lambda machine: set_up(machine, "token")))
     keyboard, terminal = pty.openpty()
     with subprocess.Popen(third.command("serf setup join", "root"), stdin=terminal, stderr=terminal) as join:
         assert b"Paste the token" in os.read(keyboard, 1000)
@@ -177,6 +177,9 @@ def test_files_of_the_user_are_never_replaced(site):
     machine.must("""sudo sed -i '1a "tags": {"a": "b"},' /etc/serf/serf.json""")
     assert "/etc/serf/serf.json sets bind" in refusal(machine, "cluster")
     machine.must("sudo sed -i /bind/d /etc/serf/serf.json")
+    machine.write("/etc/serf/cluster.json", '{"rpc_addr": "unix:/var/lib/serf/rpc.sock"}')
+    assert "does not set keyring_file" in refusal(machine, "cluster")
+    machine.must("sudo rm /etc/serf/cluster.json")
     form_cluster(machine)
     assert "a=b" in machine.must("sudo serf members")
     machine.write("/etc/serf/service-api.json", '{"services": {"DB": 5432}, "event_handlers": ["query:deploy-x=true"]}')
@@ -200,6 +203,55 @@ def test_a_link_that_the_agent_has_planted_is_not_followed(site):
     form_cluster(machine)
     machine.must(f"sudo mv {KEYRING} /srv/secret && sudo -u _cserf ln -s /srv/secret {KEYRING}")
     assert "not a regular file" in refusal(machine, "token")
+
+
+def test_root_runs_nothing_from_a_directory_of_another_user(site):
+    machine = site.lb
+    form_cluster(machine)
+    machine.must("sudo chown _cserf /etc/serf")
+    for command in (SERVICE, "proxy web"):
+        assert "other than root can change /etc/serf" in refusal(machine, command)
+    assert "must belong to root" in machine.run(f"sudo chown www-data /srv/web; sudo sh {EXAMPLES}/tarball v1").stderr
+
+
+def test_deploys_work_again_once_a_typo_in_their_options_is_fixed(site):
+    form_cluster(site.lb)
+    set_up(site.lb, SERVICE)
+    request = "sudo -u _cserf serf setup request-deploy web v1"
+    assert "could not start" in site.lb.run(f"sudo sed -i s/timeout/timeuot/ /etc/serf/deploy-web.conf; {request}").stderr
+    site.lb.must(f"sudo sed -i s/timeuot/timeout/ /etc/serf/deploy-web.conf; {request}")
+
+
+def test_repeating_a_command_that_was_killed_before_its_end_finishes_it(site):
+    form_cluster(site.lb)
+    set_up(site.lb, SERVICE)
+    with unchanged(site.lb, restarts=True):
+        site.lb.must("sudo rm -r /var/lib/serf-setup && sudo systemctl disable --now serf-drain")
+        form_cluster(site.lb)
+        set_up(site.lb, SERVICE)
+
+
+def test_a_proxy_that_cannot_move_returns_to_its_address(site):
+    form_cluster(site.lb)
+    start_application(site.lb)
+    for command in (SERVICE, "proxy -listen=127.0.0.1:8080 web"):
+        set_up(site.lb, command)
+    start_application(site.lb, "10.0.0.1:8080")
+    site.lb.wait("curl -f http://10.0.0.1:8080/")
+    assert "did not start" in refusal(site.lb, "proxy -listen=8080 web", undone=True)
+    site.lb.must("curl -f http://127.0.0.1:8080/")
+
+
+def test_the_customized_template_of_the_manual_runs_with_the_haproxy_service_of_debian(site):
+    form_cluster(site.lb)
+    start_application(site.lb)
+    set_up(site.lb, SERVICE)
+    site.lb.must("cp /etc/haproxy/haproxy.cfg .")
+    site.type(site.lb, code_block("haproxy.md", "-print web"))
+    site.lb.write("/etc/systemd/system/serf-render.service", code_block("haproxy.md", "ExecStart"))
+    site.lb.must("sudo systemctl enable --now serf-render")
+    site.lb.wait("curl -f http://10.0.0.1/")
+    site.lb.must("sudo sh -ec 'systemctl disable --now serf-render; cp haproxy.cfg /etc/haproxy; systemctl restart haproxy'")
 
 
 def test_a_step_that_fails_or_is_interrupted_leaves_the_previous_setup(site):

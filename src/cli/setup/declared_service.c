@@ -3,6 +3,7 @@
 
 #include "local_services.h"
 #include "loop.h"
+#include "release_script.h"
 #include "release_version.h"
 #include "service_instance.h"
 #include "words.h"
@@ -22,6 +23,9 @@
 
 bool unit_options_plan(struct setup *setup, const char *path, const char *options)
 {
+    if (options &&
+        !only_root_can_change(access(path, F_OK) == 0 ? path : CONFIG_DIRECTORY, setup->error))
+        return buffer_introduce(setup->error, 0, "%s decides what root runs, but ", path);
     return change_plan(
         &setup->change, path,
         options ? FORMATTED("# See \"serf help setup\" for these options.\nOPTIONS=%s\n", options)

@@ -91,7 +91,9 @@ bool deploy_request(const struct setup_options *options, struct buffer *error)
     close(server);
     return strcmp(response, DEPLOYED) == 0 ||
            buffer_refuse(error, "%s",
-                         *response ? response : "the release script's unit was stopped");
+                         *response ? response
+                                   : "the release script's unit was busy with an earlier version, "
+                                     "was stopped, or could not start");
 }
 
 /* --- as root --- */
@@ -139,7 +141,7 @@ bool deploy_serve(const struct setup_options *options, struct buffer *error)
                              options->name);
     close(LISTENER);
     bool good = check_version(receive(client, version, deadline), error);
-    /* A request can wait behind another script. If its handler is gone, so is the drain. */
+    /* If the handler has gone while this unit was starting, so has the drain. */
     if (good && poll(&(struct pollfd){.fd = client}, 1, 0) != 0)
         good = buffer_refuse(error, "the request for %s was withdrawn", version);
     good = good && run_script(options, version, error);

@@ -77,7 +77,7 @@ bool setup_perform(bool (*steps)(struct setup *setup), const struct setup_option
                           .error = error,
                           .settings = {.maximum = SYSTEM_OUTPUT_SIZE_MAX},
                           .report = {.maximum = SYSTEM_OUTPUT_SIZE_MAX}};
-    bool good = change_finish(&setup.change, change_begin(&setup.change) &&
+    bool good = change_finish(&setup.change, change_begin(&setup.change, options->print) &&
                                                  inspect_installation(&setup) && steps(&setup));
     if (good)
         put_lines(stdout, buffer_span(&setup.report));

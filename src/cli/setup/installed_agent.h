@@ -11,7 +11,7 @@
 
 #define CONFIG_DIRECTORY "/etc/serf"
 #define STATE_DIRECTORY  "/var/lib/serf"
-/* Setup and its units never try the default TCP port, on which any local user could pose as the agent. */
+/* Setup and its units avoid the default TCP port, where any local user could pose as the agent. */
 #define AGENT_ADDRESS "unix:" STATE_DIRECTORY "/rpc.sock"
 
 struct setup {

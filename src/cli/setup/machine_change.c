@@ -99,6 +99,11 @@ static size_t index_of(const struct machine_change *change, const char *path)
     return i;
 }
 
+bool change_has_copy(const char *path)
+{
+    return lstat(COPY_OF(path), &(struct stat){0}) == 0;
+}
+
 bool change_is_planned(const struct machine_change *change, const char *path)
 {
     return index_of(change, path) < change->file_count;
@@ -155,8 +160,9 @@ static bool apply_file(struct machine_change *change, size_t index)
     if (!has_contents(&file->before, file->after.mode, buffer_span(&file->after.contents))) {
         if (stop_signal || !file_state_write(file->path, &file->after, change->error))
             return false;
+        bool is_named = change->files[index_of(change, file->path)].is_applied;
         file->is_applied = true;
-        if (index_of(change, file->path) == index)
+        if (!is_named)
             printf("%s %s\n", verb, file->path);
     }
     return !span_starts_with(span_text(file->path), "/etc/systemd/") ||
@@ -231,7 +237,7 @@ bool change_disable_unit(struct machine_change *change, const char *unit)
 
 /* --- beginning and end --- */
 
-bool change_begin(struct machine_change *change)
+bool change_begin(struct machine_change *change, bool read_only)
 {
     if (geteuid() != 0)
         return buffer_refuse(change->error, "serf setup needs root; run it with sudo");
@@ -239,13 +245,15 @@ bool change_begin(struct machine_change *change)
         return buffer_refuse(change->error,
                              "serf setup needs systemd, which is not running on this machine; "
                              "see \"man serf-agent\" for running an agent without it");
+    signal(SIGCHLD, SIG_DFL);
+    if (read_only)
+        return true;
     int lock = open(LOCK_FILE, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (lock < 0 || flock(lock, LOCK_EX | LOCK_NB) != 0)
         return buffer_refuse(change->error, "cannot lock " LOCK_FILE ": %s",
                              errno == EWOULDBLOCK ? "another serf setup is running"
                                                   : strerror(errno));
     umask(022);
-    signal(SIGCHLD, SIG_DFL);
     signal(SIGPIPE, SIG_IGN);
     stop_signals_catch(stop_signals_record, 0);
     return true;
@@ -262,12 +270,14 @@ static void undo(struct machine_change *change)
 {
     BUFFER(problems, SYSTEM_OUTPUT_SIZE_MAX);
     bool has_changed = change->undo_commands.count > 0;
-    for (size_t i = change->file_count; i-- > 0;) {
-        struct planned_file *file = &change->files[i];
-        has_changed |= file->is_applied;
-        if (file->is_applied && !file_state_write(file->path, &file->before, &problems))
-            buffer_append_u8(&problems, '\n');
-    }
+    for (int removing = 0; removing <= 1; removing++) /* as in change_apply */
+        for (size_t i = change->file_count; i-- > 0;) {
+            struct planned_file *file = &change->files[i];
+            has_changed |= file->is_applied;
+            if (file->is_applied && (file->before.mode == 0) == removing &&
+                !file_state_write(file->path, &file->before, &problems))
+                buffer_append_u8(&problems, '\n');
+        }
     if (!has_changed)
         return;
     system_succeeds("systemctl daemon-reload");

@@ -45,9 +45,9 @@ struct machine_change {
 bool file_state_read(const char *path, struct file_state *state, struct buffer *error);
 void file_state_fini(struct file_state *state);
 
-/* Requires root and systemd, takes the lock that keeps two changes apart until this process exits, and
- * turns the stop signals into failures of the next step. */
-bool change_begin(struct machine_change *change);
+/* Requires root and systemd. Unless `read_only`, it also takes the lock that keeps two changes apart
+ * until this process exits, and turns the stop signals into failures of the next step. */
+bool change_begin(struct machine_change *change, bool read_only);
 
 /* Plans a file of root's with this text, or its removal if `text` is NULL. `mode` includes S_IFREG or
  * S_IFLNK. It fails if the file is the user's, unless setup would only repeat what it wrote before. */
@@ -58,6 +58,7 @@ bool change_plan(struct machine_change *change, const char *path, const char *te
 bool change_plan_unrecorded(struct machine_change *change, const char *path, const char *text,
                             mode_t mode, uid_t owner, gid_t group);
 
+bool change_has_copy(const char *path);
 bool change_is_planned(const struct machine_change *change, const char *path);
 
 /* Writes and removes the planned files, and names each one. */

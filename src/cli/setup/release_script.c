@@ -25,9 +25,8 @@ static bool check_path(const char *path, int depth, struct buffer *error)
             return buffer_refuse(error, "%s: %s", part, strerror(errno));
         if (!*target && (status.st_uid != 0 || (status.st_mode & (S_IWGRP | S_IWOTH))))
             return buffer_refuse(error,
-                                 "a user other than root can change %s (owner %u, mode %04o); the "
-                                 "script and every directory "
-                                 "above it must belong to root, and be writable only by root",
+                                 "a user other than root can change %s (owner %u, mode %04o); it "
+                                 "must belong to root, and be writable only by root",
                                  part, status.st_uid, status.st_mode & 07777);
         if (*target &&
             !check_path(*target == '/' ? target : FORMATTED("%.*s/%s", (int)parent, path, target),
@@ -36,6 +35,11 @@ static bool check_path(const char *path, int depth, struct buffer *error)
         if (!path[end])
             return true;
     }
+}
+
+bool only_root_can_change(const char *path, struct buffer *error)
+{
+    return check_path(path, 0, error);
 }
 
 static bool check_first_line(const char *path, struct buffer *error)

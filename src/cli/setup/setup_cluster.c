@@ -209,7 +209,12 @@ static bool load_settings(struct setup *setup, json_t **settings)
         !installed_agent_check(setup, CLUSTER_FILE))
         return false;
     if (*settings)
-        return true;
+        return span_equal_text(
+                   span_text(json_string_value(json_object_get(*settings, "keyring_file"))),
+                   KEYRING_FILE) ||
+               buffer_refuse(setup->error, CLUSTER_FILE
+                             " does not set keyring_file to " KEYRING_FILE
+                             "; to let serf setup configure this agent, delete that file first");
     *settings =
         json_pack("{s:n s:[] s:b s:s s:s s:s s:s s:s}", "bind", "retry_join", "rejoin_after_leave",
                   true, "keyring_file", KEYRING_FILE, "snapshot_path", SNAPSHOT_FILE, "rpc_addr",
@@ -217,24 +222,48 @@ static bool load_settings(struct setup *setup, json_t **settings)
     return refuse_own_cluster(setup);
 }
 
+/* Takes over the files of a setup that was killed before it could record them. Other files are refused
+ * here, and simply stay the user's. */
+static void plan_unfinished(struct setup *setup, const json_t *settings, const char *sandbox)
+{
+    if (!change_has_copy(CLUSTER_FILE) && installed_agent_plan(setup, CLUSTER_FILE, settings) &&
+        access(SANDBOX_FILE, F_OK) == 0)
+        change_plan(&setup->change, SANDBOX_FILE, sandbox, S_IFLNK, 0);
+    buffer_reset(setup->error);
+}
+
+static bool plan_files(struct setup *setup, const json_t *settings)
+{
+    const char *sandbox = FORMATTED("%s/share/cserf/sandbox.conf", setup->prefix);
+    SCOPED(json_decrefp) json_t *before = NULL;
+    if (!read_json(CLUSTER_FILE, &before, setup->error))
+        return false;
+    if (before)
+        plan_unfinished(setup, before, sandbox);
+    /* The user may have a copy of the sandbox, or may have removed it since an earlier setup. */
+    if (!before && access(SANDBOX_FILE, F_OK) != 0 &&
+        !change_plan(&setup->change, SANDBOX_FILE, sandbox, S_IFLNK, 0))
+        return false;
+    return json_equal(before, settings) || installed_agent_plan(setup, CLUSTER_FILE, settings);
+}
+
 static bool start_agent(struct setup *setup, const json_t *settings, const struct join_token *token)
 {
     struct machine_change *change = &setup->change;
-    SCOPED(json_decrefp) json_t *before = NULL;
-    if (!read_json(CLUSTER_FILE, &before, setup->error) || !installed_agent_create_user(setup) ||
-        !plan_keyring(setup, token))
+    SCOPED(pair_list_fini) struct pair_list info = {0};
+    if (!installed_agent_create_user(setup) || !plan_keyring(setup, token) ||
+        !plan_files(setup, settings) || !change_apply(change))
         return false;
-    /* The user may have a copy of the sandbox, or may have removed it since an earlier setup. */
-    if (!before && access(SANDBOX_FILE, F_OK) != 0 &&
-        !change_plan(change, SANDBOX_FILE, FORMATTED("%s/share/cserf/sandbox.conf", setup->prefix),
-                     S_IFLNK, 0))
+    bool restart = change->file_count > 0 || !installed_agent_refresh(setup, IGNORED_ERROR);
+    if (!change_start_unit(change, "serf.service", restart) ||
+        !installed_agent_refresh(setup, setup->error) ||
+        !client_read_section(setup->client, "serf", &info, setup->error))
         return false;
-    return (json_equal(before, settings) || installed_agent_plan(setup, CLUSTER_FILE, settings)) &&
-           change_apply(change) &&
-           change_start_unit(change, "serf.service",
-                             change->file_count > 0 ||
-                                 !installed_agent_refresh(setup, IGNORED_ERROR)) &&
-           installed_agent_refresh(setup, setup->error);
+    if (setup->uid == 0)
+        advise("the agent runs as root, which the sandbox does not confine; see \"systemctl cat "
+               "serf\"");
+    return span_equal_text(section_find(&info, "encrypted"), "true") ||
+           buffer_refuse(setup->error, "the agent does not encrypt its gossip; restart it");
 }
 
 /* Adds this member as a seed node, and then the other live ones. */
@@ -313,7 +342,9 @@ static bool print_token(struct setup *setup)
 
 bool setup_token(const struct setup_options *options, struct buffer *error)
 {
-    return setup_perform(print_token, options, error);
+    struct setup_options printing = *options;
+    printing.print = true;
+    return setup_perform(print_token, &printing, error);
 }
 
 /* --- serf setup join --- */
@@ -397,8 +428,7 @@ static bool join_cluster(struct setup *setup)
         set_seeds(settings, &token);
     if (!choose_address(setup, seed, settings) || !start_agent(setup, settings, &token) ||
         !wait_until_joined(setup) ||
-        (!is_member && change_is_planned(&setup->change, CLUSTER_FILE) &&
-         !remember_members(setup, settings)))
+        (change_is_planned(&setup->change, CLUSTER_FILE) && !remember_members(setup, settings)))
         return false;
     report_membership(setup);
     return buffer_append_text(

@@ -13,7 +13,8 @@ struct setup_options {
     int64_t port;
     int64_t timeout, wait; /* nanoseconds; these two have defaults */
     struct proxy_spec proxy;
-    bool remove, print;
+    bool remove;
+    bool print; /* change nothing */
 };
 
 /* A subcommand returns false with the reason in `error`, or with an empty `error` if it has already

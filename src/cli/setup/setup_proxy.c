@@ -91,9 +91,9 @@ static bool check_configuration(const struct proxy_spec *spec, struct buffer *er
     member_template_free(template);
     return system_capture("haproxy -c -f /dev/stdin", buffer_span(&rendered), &output) ||
            buffer_refuse(error, "HAProxy rejects the configuration%s:\n%s",
-                         spec->certificate
-                             ? "; -cert needs a PEM file with the certificate and its private key"
-                             : "",
+                         spec->certificate ? "; -cert needs a PEM certificate, with its private "
+                                             "key in the same file or in FILE.key"
+                                           : "",
                          buffer_text(&output));
 }
 
@@ -138,7 +138,8 @@ static bool plan_proxy(struct setup *setup)
                                        text_or_empty(spec->certificate)));
 }
 
-/* The renderer reloads a running HAProxy. Only a restart tells whether it can bind a new address. */
+/* The renderer reloads a running HAProxy. One that moves to another address is stopped first, and if
+ * the move fails, resumed once the old configuration has been rendered again. */
 static bool start_proxy(struct setup *setup, bool moves)
 {
     struct machine_change *change = &setup->change;
@@ -147,13 +148,19 @@ static bool start_proxy(struct setup *setup, bool moves)
     if (changed && access(OPTIONS_FILE(name), F_OK) != 0 &&
         !change_run(change, NULL, REMOVE_RENDERED(name)))
         return false;
+    const char *resume =
+        FORMATTED("timeout 60 sh -c 'until [ -e %s ]; do sleep 0.1; done'; systemctl start %s",
+                  STATUS_FILE(name), PROXY_UNIT(name));
+    if (changed && moves && is_directory(PROXY_DIRECTORY(name)) &&
+        !change_run(change, FORMATTED("systemctl stop %s", PROXY_UNIT(name)), resume))
+        return false;
     if (!change_apply(change) || !change_start_unit(change, RENDER_UNIT(name), changed))
         return false;
     for (uint64_t deadline = loop_now() + RENDER_TIMEOUT_NS;
          access(STATUS_FILE(name), F_OK) != 0 && change_pause(deadline);)
         continue;
     return check_rendering(name, setup->error) &&
-           change_start_unit(change, PROXY_UNIT(name), changed && moves) &&
+           change_start_unit(change, PROXY_UNIT(name), false) &&
            (!changed || proxy_check(setup->options, setup->error));
 }
 
@@ -178,6 +185,9 @@ static bool add_proxy(struct setup *setup)
             : spec->certificate ? "HTTPS"
                                 : "HTTP",
             listen, healthy, healthy == 1 ? "" : "s", name);
+    if (problem.size > 0)
+        buffer_printf(&setup->report, "Warning: the agent does not list the proxy as healthy: %s\n",
+                      buffer_text(&problem));
     if (healthy == 0) {
         buffer_append_text(&setup->report, "Warning: ");
         instances_explain_outage(&setup->members, name, &setup->report);
