@@ -114,6 +114,7 @@ def test_a_join_that_cannot_work_says_why_and_changes_neither_machine(site):
 
     form_cluster(third)
     third.must(refusal(third, "join", token).splitlines()[-1])
+    third.must("! sudo systemctl start serf")
     assert "cluster of 2 members" in set_up(third, "join", f" {token} \r\n")
 
 
@@ -122,6 +123,7 @@ def test_the_token_follows_a_key_rotation_and_appears_neither_on_the_terminal_no
     old = form_cluster(first, second)
     first.must("sudo sh -e", "\n".join(re.findall(r"(?m)^# (.*)", code_block("encryption.md", "keys -install"))))
     assert "wrong key" in refusal(third, "join", old)
+    assert refusal(second, "join", old).endswith("is still a member of its cluster.\n")
     token, = set(on_each([second] * 3, lambda machine: set_up(machine, "token")))
     keyboard, terminal = pty.openpty()
     with subprocess.Popen(third.command("serf setup join", "root"), stdin=terminal, stderr=terminal) as join:
@@ -329,6 +331,10 @@ def test_proxies_run_beside_each_other_and_an_existing_haproxy(site):
     assert "address already in use" in refusal(lb, "proxy api")
     assert "10.0.0.9" in refusal(lb, "proxy -listen=10.0.0.9:80 web")
     start_application(web)
+    set_up(web, "service db true")
+    lb.must("sudo serf wait -service=db")
+    assert re.search("(?s)0 healthy instances.*without a port", set_up(lb, "proxy -tcp db -listen=5432"))
+    assert 'proxy -remove db"' in refusal(lb, "service -remove db-proxy")
     for command in (SERVICE, "service db tcp://127.0.0.1:8000"):
         set_up(web, command)
     set_up(lb, "proxy -tcp -listen=5432 db")

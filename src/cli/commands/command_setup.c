@@ -56,7 +56,7 @@ static const struct subcommand {
     setup_subcommand *run;
 } subcommands[] = {
     {"cluster", "bind", "", 0, setup_cluster},
-    {"join", "bind", " <FILE_WITH_THE_TOKEN", 0, setup_join},
+    {"join", "bind", ", which asks for the token from \"serf setup token\"", 0, setup_join},
     {"token", "", "", 0, setup_token},
     {"service", "deploy port remove timeout wait", " NAME CHECK", 2, setup_service},
     {"proxy", "cert listen print remove tcp", " NAME", 1, setup_proxy},

@@ -150,6 +150,14 @@ bool declared_service_remove(struct setup *setup, const char *path, const char *
 {
     struct machine_change *change = &setup->change;
     bool is_last = !has_other_services(path);
+    struct span typed = span_text(setup->options->name);
+    if (access(path, F_OK) != 0 && span_ends_with(typed, "-proxy")) { /* as serf status shows it */
+        typed.size -= strlen("-proxy");
+        if (access(FORMATTED(CONFIG_DIRECTORY "/proxy-%.*s.json", SPAN_PRINT(typed)), F_OK) == 0)
+            return buffer_refuse(setup->error,
+                                 "to remove that proxy, run \"sudo serf setup proxy -remove %.*s\"",
+                                 SPAN_PRINT(typed));
+    }
     if (!change_plan(change, path, NULL, 0, 0) || !installed_agent_check(setup, path) ||
         !refuse_duplicates(setup, name, NULL))
         return false;

@@ -180,13 +180,15 @@ bool installed_agent_refresh(struct setup *setup, struct buffer *error)
 
 bool installed_agent_require(struct setup *setup)
 {
-    return installed_agent_refresh(setup, setup->error) ||
+    BUFFER(reason, CLI_ERROR_SIZE_MAX);
+    return installed_agent_refresh(setup, &reason) ||
            buffer_refuse(
                setup->error,
-               "\nRun \"sudo serf setup cluster\" or \"sudo serf setup join\" first, or start the "
+               "run \"sudo serf setup cluster\" or \"sudo serf setup join\" first, or start the "
                "agent if it is stopped.\n"
                "An agent that you have configured yourself needs the rpc_addr " AGENT_ADDRESS
-               ", and no rpc_auth.");
+               ", and no rpc_auth.\nThe connection failed with: %s",
+               buffer_text(&reason));
 }
 
 struct endpoint gossip_address(const struct rpc_member *member)

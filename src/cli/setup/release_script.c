@@ -70,7 +70,8 @@ static bool check_first_line(const char *path, struct buffer *error)
 bool release_script_check(const char *path, struct buffer *error)
 {
     struct stat status;
-    bool good = check_path(path, 0, error);
+    bool good = access(path, F_OK) == 0 ? check_path(path, 0, error)
+                                        : buffer_refuse(error, "%s", strerror(errno));
     if (good && (stat(path, &status) != 0 || !S_ISREG(status.st_mode) || access(path, X_OK) != 0))
         good = buffer_refuse(error, "it is not an executable file; try chmod +x");
     return (good && check_first_line(path, error)) ||

@@ -23,7 +23,7 @@
 #define SANDBOX_FILE  "/etc/systemd/system/serf.service.d/sandbox.conf"
 
 #define JOIN_TIMEOUT_NS (30 * NANOSECONDS_PER_S)
-#define TOKEN_WARNING   "This token contains the cluster's encryption key, so keep it secret:\n"
+#define TOKEN_WARNING   "The token contains the cluster's encryption key, so keep it secret.\n"
 
 enum { GOSSIP_PORT = 7946 };
 
@@ -42,13 +42,12 @@ static bool read_json(const char *path, json_t **value, struct buffer *error)
 
 /* --- the key --- */
 
-/* Stores the primary key in `own`, unless there is no keyring. Fails if there is one, and it lacks the
- * key of `offered`, which may be NULL. */
+/* Stores the primary key in `own`, unless there is no keyring. If `offered` is not NULL, and its key is
+ * among the others, that one is stored instead. */
 static bool read_keyring(struct setup *setup, const struct join_token *offered,
                          struct join_token *own)
 {
     SCOPED(json_decrefp) json_t *keys = NULL;
-    bool has_offered = !offered;
     if (!read_json(KEYRING_FILE, &keys, setup->error))
         return false;
     for (size_t i = json_array_size(keys); i-- > 0;) {
@@ -56,18 +55,11 @@ static bool read_keyring(struct setup *setup, const struct join_token *offered,
         struct span text = secret_text(span_text(json_string_value(json_array_get(keys, i))));
         if (!base64_read(text, &key, IGNORED_ERROR) || !join_token_set_key(own, buffer_span(&key)))
             return buffer_refuse(setup->error, KEYRING_FILE " contains an invalid key");
-        has_offered |= offered && span_equal(join_token_key(offered), buffer_span(&key));
+        if (offered && span_equal(join_token_key(offered), buffer_span(&key)))
+            break;
     }
-    if (keys && own->key_size == 0)
-        return buffer_refuse(setup->error, KEYRING_FILE " is not a list of keys");
-    return !keys || has_offered ||
-           buffer_refuse(
-               setup->error,
-               "this machine already has a different key, so it belongs to another cluster, or the "
-               "key has been rotated.\n"
-               "To discard its key and use the token's, run this, and then repeat the command:\n"
-               "  sudo systemctl stop serf && sudo rm -f " KEYRING_FILE " " SNAPSHOT_FILE
-               " " CLUSTER_FILE);
+    return !keys || own->key_size > 0 ||
+           buffer_refuse(setup->error, KEYRING_FILE " is not a list of keys");
 }
 
 static bool plan_keyring(struct setup *setup, const struct join_token *token)
@@ -413,6 +405,23 @@ static bool remember_members(struct setup *setup, json_t *settings)
            change_run(&setup->change, "systemctl reload serf.service", NULL);
 }
 
+/* Suggests discarding the key only for a token that works. The configuration stays, so that an agent
+ * without its key cannot start. */
+static bool refuse_other_key(struct setup *setup, const struct join_token *token,
+                             const json_t *settings)
+{
+    if (!find_seed(setup, token, settings))
+        return buffer_refuse(setup->error,
+                             "\nThis machine keeps the different key that it already has%s.",
+                             has_joined(setup) ? ", and is still a member of its cluster" : "");
+    return buffer_refuse(
+        setup->error,
+        "this machine already has a different key, so it belongs to another cluster, or has missed "
+        "a key rotation.\n"
+        "To discard its key and use the token's, run this, and then repeat the command:\n"
+        "  sudo systemctl stop serf && sudo rm -f " KEYRING_FILE " " SNAPSHOT_FILE);
+}
+
 static bool join_cluster(struct setup *setup)
 {
     SCOPED(json_decrefp) json_t *settings = NULL;
@@ -421,6 +430,8 @@ static bool join_cluster(struct setup *setup)
     if (!load_settings(setup, &settings) || !join_token_read(&token, setup->error) ||
         !read_keyring(setup, &token, &own))
         return false;
+    if (own.key_size > 0 && !span_equal(join_token_key(&own), join_token_key(&token)))
+        return refuse_other_key(setup, &token, settings);
     bool is_member = own.key_size > 0 && access(CLUSTER_FILE, F_OK) == 0 && has_joined(setup);
     if (!is_member && !(seed = find_seed(setup, &token, settings)))
         return false;

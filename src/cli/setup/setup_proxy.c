@@ -28,23 +28,28 @@
 #define LISTEN_TEXT(listen)                                                                        \
     ((listen)->address_size ? ENDPOINT_TEXT(listen) : FORMATTED(":%u", (listen)->port))
 
+#define BOOT_GRACE_NS     (5 * NANOSECONDS_PER_S) /* the renderer starts after the agent */
 #define RENDER_TIMEOUT_NS (60 * NANOSECONDS_PER_S)
 enum { STATUS_AGE_MAX_S = 150 }; /* serf render writes it once a minute */
 
 /* --- the health check --- */
 
-static bool check_rendering(const char *name, struct buffer *error)
+/* Gives a renderer that has only just started until `deadline` for its first update. */
+static bool check_rendering(const char *name, uint64_t deadline, struct buffer *error)
 {
     struct stat status;
+    while (access(STATUS_FILE(name), F_OK) != 0 && change_pause(deadline))
+        continue;
     if (stat(STATUS_FILE(name), &status) != 0)
-        buffer_printf(error, "%s is not running", RENDER_UNIT(name));
+        buffer_append_text(error, "it is not running");
     else if (status.st_size > 0)
         file_read(STATUS_FILE(name), error, error);
     else if (time(NULL) - status.st_mtime > STATUS_AGE_MAX_S)
-        buffer_printf(error, "%s is stuck", RENDER_UNIT(name));
+        buffer_append_text(error, "it is stuck");
     else
         return true;
-    return buffer_introduce(error, 0, "the configuration is not being updated: ");
+    return buffer_introduce(
+        error, 0, "%s is not updating the configuration (see its journal): ", RENDER_UNIT(name));
 }
 
 /* Asks the kernel, because a connection would show up in the logs, and with -tcp in the server's too. */
@@ -67,7 +72,7 @@ bool proxy_check(const struct setup_options *options, struct buffer *error)
     if (!is_directory(PROXY_DIRECTORY(options->name)) || has_no_listener(options->proxy.listen))
         return buffer_refuse(error, "HAProxy is down; see systemctl status %s",
                              PROXY_UNIT(options->name));
-    return check_rendering(options->name, error);
+    return check_rendering(options->name, loop_now() + BOOT_GRACE_NS, error);
 }
 
 /* --- validation --- */
@@ -103,7 +108,8 @@ static bool check_port_is_free(const struct endpoint *listen, struct buffer *err
     if (listener < 0)
         return buffer_refuse(error, "; %schoose another address or port with -listen",
                              error->code == ERROR_ADDRESS_IN_USE
-                                 ? "stop the program that \"ss -ltnp\" shows there, or "
+                                 ? "stop the program that \"ss -ltnp\" shows there (with -remove, "
+                                   "if it is another proxy of serf setup), or "
                                  : "");
     close(listener);
     return true;
@@ -156,43 +162,56 @@ static bool start_proxy(struct setup *setup, bool moves)
         return false;
     if (!change_apply(change) || !change_start_unit(change, RENDER_UNIT(name), changed))
         return false;
-    for (uint64_t deadline = loop_now() + RENDER_TIMEOUT_NS;
-         access(STATUS_FILE(name), F_OK) != 0 && change_pause(deadline);)
-        continue;
-    return check_rendering(name, setup->error) &&
+    return check_rendering(name, loop_now() + RENDER_TIMEOUT_NS, setup->error) &&
            change_start_unit(change, PROXY_UNIT(name), false) &&
            (!changed || proxy_check(setup->options, setup->error));
+}
+
+/* A proxy can only use the instances that have a port. */
+static void report_instances(struct setup *setup, const char *name)
+{
+    size_t healthy = 0, without_port = 0;
+    for (size_t i = 0; i < setup->members.count; i++) {
+        struct service instance;
+        if (instance_find(&setup->members.members[i], name, &instance) &&
+            fit_for_traffic(instance.fitness))
+            ++*(instance.port ? &healthy : &without_port);
+    }
+    buffer_printf(&setup->report, ", in front of %zu healthy instance%s of %s.\n", healthy,
+                  healthy == 1 ? "" : "s", name);
+    if (without_port > 0) {
+        buffer_printf(&setup->report,
+                      "Warning: it cannot use the instances without a port (%zu); repeat \"serf "
+                      "setup service\" there with -port.\n",
+                      without_port);
+    } else if (healthy == 0) {
+        buffer_append_text(&setup->report, "Warning: ");
+        instances_explain_outage(&setup->members, name, &setup->report);
+        buffer_printf(&setup->report,
+                      "\nIf the name is wrong, run \"sudo serf setup proxy -remove %s\".\n", name);
+    }
 }
 
 static bool add_proxy(struct setup *setup)
 {
     const struct proxy_spec *spec = &setup->options->proxy;
     const char *name = spec->service, *listen = LISTEN_TEXT(&spec->listen);
+    const char *protocol = spec->tcp ? "TCP" : spec->certificate ? "HTTPS" : "HTTP";
+    bool keeps_port = runs_with(name, FORMATTED(":%u", spec->listen.port));
     BUFFER(problem, CLI_ERROR_SIZE_MAX);
     if (!check_configuration(spec, setup->error) || !plan_proxy(setup) ||
-        (!runs_with(name, FORMATTED(":%u", spec->listen.port))
-             ? !check_port_is_free(&spec->listen, setup->error)
-             : !bound_socket_check(&spec->listen, setup->error)) ||
+        !(keeps_port ? bound_socket_check : check_port_is_free)(&spec->listen, setup->error) ||
         !start_proxy(setup, !runs_with(name, FORMATTED("=%s", listen))) ||
         !declared_service_load(setup, SERVICE_FILE(name), SERVICE_NAME(name), &problem))
         return false;
-    size_t healthy = instances_count(&setup->members, name, fit_for_traffic);
-    if (runs_with(name, FORMATTED("=%s", listen))) /* unless the user has edited its options */
-        buffer_printf(
-            &setup->report,
-            "HAProxy is listening for %s on %s, in front of %zu healthy instance%s of %s.\n",
-            spec->tcp           ? "TCP"
-            : spec->certificate ? "HTTPS"
-                                : "HTTP",
-            listen, healthy, healthy == 1 ? "" : "s", name);
+    if (runs_with(name, FORMATTED("=%s", listen)))
+        buffer_printf(&setup->report, "HAProxy is listening for %s on %s", protocol, listen);
+    else
+        buffer_append_text(&setup->report, "HAProxy is running with your edited options");
+    report_instances(setup, name);
     if (problem.size > 0)
         buffer_printf(&setup->report, "Warning: the agent does not list the proxy as healthy: %s\n",
                       buffer_text(&problem));
-    if (healthy == 0) {
-        buffer_append_text(&setup->report, "Warning: ");
-        instances_explain_outage(&setup->members, name, &setup->report);
-        buffer_append_u8(&setup->report, '\n');
-    }
     return true;
 }
 
