@@ -1,14 +1,16 @@
-"""The rows that count failed and delayed requests behind a real proxy, while a service crashes, a release is rolled out
-and a machine dies. The baseline is Consul behind the same HAProxy. The two clusters run side by side."""
+"""The rows that count failed and delayed requests behind the proxy of `serf setup proxy`, during faults and a rollout.
+
+The control is the same HAProxy with a fixed list of servers, which shows what the proxy achieves without cserf. Consul is
+a second baseline. Each of the three has its own machines, and they go through each scenario side by side."""
 
 import contextlib
-import dataclasses
 import random
 import re
+import socket
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Callable, Iterator
 
 from clusters import Agent
@@ -22,36 +24,78 @@ from steady_requests import HttpClient, SteadyRequests  # type: ignore
 from web_machines import PORT, WebMachine  # type: ignore
 
 SCENARIO_SECONDS = 400
-RATE = 100  # requests per second to each proxy
-OTHERS_RATE = 30  # lower, so that the load itself causes no delays on two cores
+RATE = 50  # requests per second to each proxy
+OTHERS_RATE = 10  # lower, so that the load itself causes no delays on two cores
+RESPONSE_SECONDS = 0.05  # the time that the application takes for a request
 TIMEOUT_SECONDS = 5
 DELAYED_SECONDS = 0.2
 PROMISED_SECONDS = 1
 CHECK_INTERVAL = "10s"
 DRAIN_SECONDS = 5  # the default of `serf maint -delay`
 SETTLE_SECONDS = 3  # for every proxy to follow discovery
-COMPARED = "HAProxy with DNS"
-OTHERS = ("HAProxy with a template", "nginx with DNS", "nginx with a template", "Traefik with a template")
-UNTUNED = "HAProxy without the recipe's timeout and retries"
+AGENTS_STOPPED_SECONDS = 12
+DATABASE_DOWN_SECONDS = 10
+DATABASE_PORT = 5432
+
+SHIPPED, STATIC, CONSUL = "serf setup proxy", "static HAProxy", "Consul"
+FAST_STATIC, FAST_CHECKS = "static HAProxy with fast checks", "inter 100ms"
+BY_DNS = "HAProxy with DNS"
+OTHERS = (BY_DNS, "nginx with DNS", "nginx with a template", "Traefik with a template")
 
 
 @dataclass
 class Site:
+    """Machines without agents, whose proxies rely on their own checks."""
     machines: list[Any]  # the WebMachines that are still alive
-    agents: dict[str, subprocess.Popen[bytes]]
+    recipes: dict[str, Any]  # by the name of their results
     discovery: Any
-    roll_out: Callable[[], object]
+    agents: dict[str, Any] = field(default_factory=dict)  # by address
+    running: dict[str, Any] = field(default_factory=dict)  # the proxies of the current scenario
+
+    def listed(self) -> set[str] | None:
+        """Returns the addresses that are in rotation, or None if that is unknown."""
+        states = {machine.host: "UP" for machine in self.machines}
+        log = self.running[STATIC].log.read_text("utf-8")
+        states.update(re.findall(r"Server web/(\S+) is (UP|DOWN)", log))
+        return {host for host, state in states.items() if state == "UP"}
 
     def wait_listed(self, machines: list[Any]) -> None:
-        host, port = self.discovery.dns_address.split(":")
+        expected = {machine.host for machine in machines}
+        wait_until(lambda: ((seen := self.listed()) == expected, seen), f"{type(self).__name__} lists {expected}")
 
-        def listed() -> tuple[bool, object]:
-            try:
-                answer = dns_client.ask(host, f"web.service.{self.discovery.domain}", port=int(port), tcp=True)
-            except OSError as error:
-                return False, error
-            return set(answer.texts) == {machine.host for machine in machines}, answer.texts
-        wait_until(listed, f"{self.discovery.domain} lists {len(machines)} instances")
+    def set_drained(self, machine: Any, drained: bool) -> None:
+        """A static proxy is not told of a restart."""
+
+    def roll_out(self) -> None:
+        """Takes the same steps as a rollout of cserf."""
+        for machine in self.machines:
+            self.set_drained(machine, True)
+            time.sleep(DRAIN_SECONDS)
+            subprocess.run(machine.restart_command, shell=True, check=True)
+            machine.wait_listening()
+            self.set_drained(machine, False)
+            self.wait_listed(self.machines)
+
+
+class DiscoverySite(Site):
+    def listed(self) -> set[str] | None:
+        host, port = self.discovery.dns_address.split(":")
+        try:
+            return set(dns_client.ask(host, f"web.service.{self.discovery.domain}", port=int(port), tcp=True).texts)
+        except OSError:
+            return None
+
+
+class CserfSite(DiscoverySite):
+    def roll_out(self) -> None:
+        balancer = self.agents[self.discovery.dns_address.split(":")[0]]
+        balancer.cli("query", "-service=web", "-rolling", "-no-skip", "deploy", timeout=SCENARIO_SECONDS)
+
+
+class ConsulSite(DiscoverySite):
+    def set_drained(self, machine: Any, drained: bool) -> None:
+        subprocess.run([str(find_consul()), "maint", f"-http-addr={machine.host}:{HTTP_PORT}", "-service=web",
+                        "-enable" if drained else "-disable"], env=NO_VARIABLES, stdout=subprocess.DEVNULL, check=True)
 
 
 @contextlib.contextmanager
@@ -65,8 +109,24 @@ def web_machines(bench: Any) -> Iterator[list[Any]]:
         yield machines
 
 
+def static_recipe(serf: str, name: str, machines: list[Any], check_options: str = "") -> Any:
+    """Returns the shipped template with a fixed list in place of its servers, so that all other settings are the same."""
+    template = subprocess.check_output([serf, "setup", "proxy", "-print", "-listen=:80", "web"], text=True)
+    options = re.findall(r"(?m)^ +server {{.* (check .*)$", template)[0]
+    servers = "\n".join(f"    server {machine.host} {machine.host}:{PORT} {options} {check_options}" for machine in machines)
+    text = re.sub(r"(?s){{each.*{{end}}", servers, template)
+    return proxies.Recipe(name, "haproxy", re.sub(r"serf-proxy-[\w-]+", name.replace(" ", "-"), text))  # the relay's socket
+
+
 @contextlib.contextmanager
-def cserf_site(bench: Any) -> Iterator[Site]:
+def static_site(bench: Any) -> Iterator[Site]:
+    with web_machines(bench) as machines:
+        yield Site(machines, {name: static_recipe(bench.programs[0].path, name, machines, options)
+                              for name, options in ((STATIC, ""), (FAST_STATIC, FAST_CHECKS))}, proxies.Discovery(""))
+
+
+@contextlib.contextmanager
+def cserf_site(bench: Any, recipes: dict[str, Any]) -> Iterator[Site]:
     program, host = bench.programs[0], next_host()
     with web_machines(bench) as machines, contextlib.ExitStack() as stack:
         def start(address: str, config: dict[str, object]) -> Any:
@@ -76,31 +136,23 @@ def cserf_site(bench: Any) -> Iterator[Site]:
 
         balancer = start(host, {"failover_time": "500ms", "dns_addr": host})
         agents = {machine.host: start(machine.host, {**machine.agent_config(program.path, interval=CHECK_INTERVAL),
-                                                     "start_join": [host]}).process for machine in machines}
-        yield Site(machines, agents, proxies.Discovery(f"{host}:{dns_client.PORT}", "serf", program.path, balancer.rpc_address),
-                   lambda: balancer.cli("query", "-service=web", "-rolling", "-no-skip", "deploy", timeout=SCENARIO_SECONDS))
+                                                     "start_join": [host]}) for machine in machines}
+        discovery = proxies.Discovery(f"{host}:{dns_client.PORT}", "serf", program.path, balancer.rpc_address)
+        site = CserfSite(machines, recipes, discovery, {**agents, host: balancer})
+        site.wait_listed(machines)
+        yield site
 
 
 @contextlib.contextmanager
-def consul_site(bench: Any, program: str) -> Iterator[Site]:
-    def roll_out() -> None:
-        """Consul has no rollouts, so this takes the same steps as ours."""
-        for machine in site.machines:
-            maint = [program, "maint", f"-http-addr={machine.host}:{HTTP_PORT}", "-service=web"]
-            subprocess.run([*maint, "-enable"], env=NO_VARIABLES, stdout=subprocess.DEVNULL, check=True)
-            time.sleep(DRAIN_SECONDS)
-            subprocess.run(machine.restart_command, shell=True, check=True)
-            machine.wait_listening()
-            subprocess.run([*maint, "-disable"], env=NO_VARIABLES, stdout=subprocess.DEVNULL, check=True)
-            site.wait_listed(site.machines)
-
+def consul_site(bench: Any, program: str, recipe: Any) -> Iterator[Site]:
     host = next_host()
     with web_machines(bench) as machines:
         clients: dict[str, dict[str, object]] = {
             machine.host: {"service": {"name": "web", "port": PORT, "check": {"http": machine.url, "interval": CHECK_INTERVAL}}}
             for machine in machines}
         with consul_agents(program, {**clients, host: {}}) as agents:
-            site = Site(machines, agents, proxies.Discovery(f"{host}:{DNS_PORT}", "consul"), roll_out)
+            site = ConsulSite(machines, {CONSUL: recipe}, proxies.Discovery(f"{host}:{DNS_PORT}", "consul"), agents)
+            site.wait_listed(machines)
             yield site
 
 
@@ -135,19 +187,61 @@ class Faults:
         self.site.roll_out()
         time.sleep(SETTLE_SECONDS)
 
+    def stop_agents(self) -> None:
+        agents = [self.site.agents[machine.host] for machine in self.site.machines]
+        with ThreadPoolExecutor(len(agents)) as pool:
+            list(pool.map(Agent.interrupt, agents))
+        self.site.wait_listed([])
+        time.sleep(AGENTS_STOPPED_SECONDS)
+        for agent in agents:
+            agent.start()
+        self.site.wait_listed(self.site.machines)
+        time.sleep(SETTLE_SECONDS)
+
+    def stop_database(self) -> None:
+        """For this scenario, each check connects to a shared port, often enough to notice the outage."""
+        host = next_host()
+        agents = [self.site.agents[machine.host] for machine in self.site.machines]
+        check = {"url": f"tcp://{host}:{DATABASE_PORT}", "interval": "1s"}
+        usual = [agent.config["services"] for agent in agents]
+        with socket.create_server((host, DATABASE_PORT)):
+            for agent in agents:
+                agent.reload(services={"web": {"port": PORT, "check": check}})
+            time.sleep(SETTLE_SECONDS)
+        time.sleep(DATABASE_DOWN_SECONDS)
+        self.site.wait_listed([])
+        with socket.create_server((host, DATABASE_PORT)):
+            self.site.wait_listed(self.site.machines)
+            for agent, services in zip(agents, usual):
+                agent.reload(services=services)
+        time.sleep(SETTLE_SECONDS)
+
     def kill_machines(self) -> None:
         for _ in range(self.rounds):
-            machine = self.site.machines.pop()
+            *survivors, machine = self.site.machines
             with self.striking():
                 self.outages.enter_context(machine.dead())
-            self.site.agents[machine.host].kill()
+            if agent := self.site.agents.get(machine.host):
+                agent.kill()
             machine.crash()
-            self.site.wait_listed(self.site.machines)
+            self.site.wait_listed(survivors)
+            self.site.machines.pop()
             time.sleep(SETTLE_SECONDS)
 
 
-CRASH, ROLLOUT, DEATH = "services crash", "rollout", "machines die"
-SCENARIOS = {CRASH: Faults.crash_services, ROLLOUT: Faults.roll_out, DEATH: Faults.kill_machines}
+@dataclass(frozen=True)
+class Scenario:
+    name: str
+    cause: Callable[[Faults], None]
+    # Only discovery fails, which cannot affect the static proxy. The recipes without a last resort do not take part.
+    is_discovery_fault: bool = False
+    delay_ratio: float | None = None  # the target for delayed requests, relative to each baseline
+
+
+SCENARIOS = (Scenario("services crash", Faults.crash_services), Scenario("rollout", Faults.roll_out),
+             Scenario("agents stop", Faults.stop_agents, is_discovery_fault=True),
+             Scenario("database is down", Faults.stop_database, is_discovery_fault=True),
+             Scenario("machines die", Faults.kill_machines, delay_ratio=1 / 10))
 
 
 @dataclass
@@ -168,31 +262,24 @@ def count(results: list[Any], faults: Faults) -> Counts:
                   max(result.seconds for result in kept), {result.error for result in kept if result.error})
 
 
-def measure_site(bench: Any, site: Site, recipes: list[Any]) -> dict[str, dict[str, Counts]]:
-    """Returns the counts by scenario and recipe."""
-    counts = {}
-    site.wait_listed(site.machines)
+def measure(bench: Any, scenario: Scenario, sites: list[Site], outages: contextlib.ExitStack) -> dict[str, Counts]:
+    """Returns the counts by proxy. All get requests until the last site has finished, so that their totals are alike."""
+    faults, loads = [Faults(site, bench.scale.request_faults, outages) for site in sites], {}
     with contextlib.ExitStack() as stack:
-        ports = {recipe.name: stack.enter_context(proxies.Proxy(recipe, site.discovery, bench.directory).running()).port
-                 for recipe in recipes}
+        for site in sites:
+            site.running = {name: stack.enter_context(proxies.Proxy(recipe, site.discovery, bench.directory).running())
+                            for name, recipe in site.recipes.items()
+                            if name in (SHIPPED, STATIC) or not scenario.is_discovery_fault}
         time.sleep(SETTLE_SECONDS)
-        for scenario, cause in SCENARIOS.items():
-            faults, loads = Faults(site, bench.scale.request_faults, stack), {}
-            with contextlib.ExitStack() as running:
-                for name, port in ports.items():
-                    client = running.enter_context(contextlib.closing(HttpClient(proxies.HOST, port, timeout=TIMEOUT_SECONDS)))
-                    loads[name] = running.enter_context(SteadyRequests(client, OTHERS_RATE if name in OTHERS else RATE))
-                time.sleep(1)  # so that connections are open
-                cause(faults)
-            counts[scenario] = {name: count(load.results, faults) for name, load in loads.items()}
-            bench.progress(f"{site.discovery.domain}: {scenario}")
-    return counts
-
-
-def untuned(recipe: Any) -> Any:
-    """Returns HAProxy with a usual connect timeout, and with its defaults for retries and pooled connections."""
-    text = re.sub(r"(?m)^ +(retries|option http-server-close|http-reuse)\b.*\n", "", recipe.text)
-    return dataclasses.replace(recipe, name=UNTUNED, text=re.sub(r"timeout connect \w+", "timeout connect 2s", text))
+        for name, proxy in (item for site in sites for item in site.running.items()):
+            client = HttpClient(proxies.HOST, proxy.port, f"/slow/{RESPONSE_SECONDS}", TIMEOUT_SECONDS)
+            stack.callback(client.close)
+            loads[name] = stack.enter_context(SteadyRequests(client, OTHERS_RATE if name in OTHERS else RATE))
+        time.sleep(1)  # so that connections are open
+        affected = [each for each in faults if SHIPPED in each.site.running or not scenario.is_discovery_fault]
+        with ThreadPoolExecutor(len(affected)) as pool:
+            list(pool.map(scenario.cause, affected))
+    return {name: count(loads[name].results, each) for each in faults for name in each.site.running}
 
 
 def describe(counts: Counts) -> str:
@@ -201,33 +288,31 @@ def describe(counts: Counts) -> str:
             f"{counts.lost_in_flight} lost in flight")
 
 
-def scenario_rows(scenario: str, ours: dict[str, Counts], consul: Counts | None) -> Iterator[Row]:
-    compared, against = ours[COMPARED], " (against Consul)" if consul else ""
-    yield Row(f"{scenario}: failed requests{against}", compared.failed, consul and consul.failed, limit=0,
-              note=f"{COMPARED}: {describe(compared)}" + (f"; with Consul: {describe(consul)}" if consul else ""))
-    yield Row(f"{scenario}: requests over {DELAYED_SECONDS} s{against}", compared.delayed, consul and consul.delayed,
-              ratio=1 / 10 if consul and scenario == DEATH else None)
-    promised = {name: counts for name, counts in ours.items() if name != UNTUNED}
-    yield Row(f"{scenario}: failed requests, all {len(promised)} recipes", sum(each.failed for each in promised.values()), None,
-              limit=0, note="; ".join(f"{name}: {describe(each)}" for name, each in ours.items() if name != COMPARED))
-    yield Row(f"{scenario}: slowest request, all {len(promised)} recipes", max(each.slowest for each in promised.values()), None,
-              "s", limit=PROMISED_SECONDS)
+def scenario_rows(scenario: Scenario, counts: dict[str, Counts]) -> Iterator[Row]:
+    ours = counts[SHIPPED]
+    for name in (name for name in (STATIC, CONSUL) if name in counts):
+        yield Row(f"{scenario.name}: failed requests (against {name})", ours.failed, counts[name].failed, limit=0)
+        yield Row(f"{scenario.name}: requests over {DELAYED_SECONDS} s (against {name})", ours.delayed, counts[name].delayed,
+                  ratio=scenario.delay_ratio)
+    others = [counts[name] for name in OTHERS if name in counts]
+    if others:
+        yield Row(f"{scenario.name}: failed requests, other recipes", sum(each.failed for each in others), None, limit=0)
+    yield Row(f"{scenario.name}: slowest request", max(each.slowest for each in (ours, *others)), None, "s",
+              limit=PROMISED_SECONDS, note="; ".join(f"{name}: {describe(each)}" for name, each in counts.items()))
 
 
 def request_rows(bench: Any) -> Iterator[Row]:
     bench.cutoff(SCENARIO_SECONDS)
-    recipes = {recipe.name: recipe for recipe in proxies.recipes() if proxies.find(recipe.program)}
-    if COMPARED not in recipes:
+    recipes = {recipe.name: recipe for recipe in proxies.recipes() if recipe.name in OTHERS and proxies.find(recipe.program)}
+    if BY_DNS not in recipes:
         raise Skipped("HAProxy is not installed")
-    ours = [recipes[name] for name in (COMPARED, *OTHERS) if name in recipes] + [untuned(recipes[COMPARED])]
-    variants = [(cserf_site(bench), ours)]
+    variants = [cserf_site(bench, {SHIPPED: proxies.shipped()[0], **recipes}), static_site(bench)]
     if program := find_consul():
         bench.progress(f"{consul_version(program)} with {SERVERS} servers")
-        variants.append((consul_site(bench, program), [recipes[COMPARED]]))
-    with contextlib.ExitStack() as stack, ThreadPoolExecutor(len(variants)) as pool:
-        sites = [(stack.enter_context(site), chosen) for site, chosen in variants]
-        cserf, *consul = pool.map(lambda variant: measure_site(bench, *variant), sites)
-    for scenario in SCENARIOS:
-        yield from scenario_rows(scenario, cserf[scenario], consul[0][scenario][COMPARED] if consul else None)
+        variants.append(consul_site(bench, program, recipes[BY_DNS]))
+    with contextlib.ExitStack() as stack:
+        sites = [stack.enter_context(variant) for variant in variants]
+        for scenario in SCENARIOS:
+            yield from scenario_rows(scenario, measure(bench, scenario, sites, stack))
     if missing := [name for name in OTHERS if name not in recipes] + ([] if program else ["Consul"]):
         raise Skipped(f"not installed: {', '.join(missing)}; Consul and Traefik come from conda-forge, or from the PATH")
