@@ -110,7 +110,7 @@ def web_machines(bench: Any) -> Iterator[list[Any]]:
 
 
 def static_recipe(serf: str, name: str, machines: list[Any], check_options: str = "") -> Any:
-    """Returns the shipped template with a fixed list in place of its servers, so that all other settings are the same."""
+    """Returns the shipped template with a fixed list instead of its servers, so that all other settings are the same."""
     template = subprocess.check_output([serf, "setup", "proxy", "-print", "-listen=:80", "web"], text=True)
     options = re.findall(r"(?m)^ +server {{.* (check .*)$", template)[0]
     servers = "\n".join(f"    server {machine.host} {machine.host}:{PORT} {options} {check_options}" for machine in machines)

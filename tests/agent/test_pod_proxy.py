@@ -281,3 +281,15 @@ def test_only_the_sidecar_drops_the_pod_of_a_frozen_node(cluster, machines, name
             wait_until(lambda: all(served_by(timeout=1) == good.host for _ in range(20)), "only the other pod gets requests")
         else:
             assert "timeout" in [served_by(timeout=1) for _ in range(20)][-2:]
+
+
+def test_a_request_in_the_backlog_of_a_server_that_stops_without_a_drain_is_not_repeated(names, start_proxy):
+    """The proxy cannot tell it from one that the server has processed."""
+    names.addresses[SERVICE] = [host := next_host()]
+    start_proxy()
+    with socket.create_connection((LOCALHOST, PORT), TIMEOUT_S) as client:
+        with socket.create_server((host, PORT)):
+            client.sendall(GET)
+            queues = ["ss", "-Htn", "state", "established", "src", f"{host}:{PORT}"]
+            wait_until(lambda: re.match(rb"[1-9]", subprocess.check_output(queues)), "the request has arrived")
+        assert client.recv(4096).startswith(b"HTTP/1.1 502")

@@ -6,6 +6,7 @@ docs/performance.md."""
 
 import contextlib
 import json
+import socket
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -120,6 +121,12 @@ def ready_endpoints(namespace):
             if endpoint["conditions"]["ready"]}
 
 
+def accepts_connections(host):
+    with socket.socket() as probe:
+        probe.settimeout(1)
+        return probe.connect_ex((host, PORT)) == 0
+
+
 def wait_served_by(load, pods):
     """Waits until 100 requests in a row have been served by exactly these pods."""
     first = len(load.results)
@@ -183,7 +190,7 @@ def test_the_container_of_the_proxy_may_bind_port_80(namespace):
                           "cat", "/proc/sys/net/ipv4/ip_unprivileged_port_start") == "0\n"
 
 
-def test_a_rolling_update_that_begins_as_a_firewall_blocks_gossip_fails_no_request(namespace, record_property):
+def test_a_rolling_update_that_begins_as_a_firewall_blocks_gossip_fails_no_new_request(namespace, record_property):
     """Until the sidecar is isolated, it lists pods that are gone, and only the Service knows the new ones."""
     with client_pod(namespace) as client, contextlib.ExitStack() as firewall:
         with client.load("proxy") as proxy:
@@ -193,8 +200,12 @@ def test_a_rolling_update_that_begins_as_a_firewall_blocks_gossip_fails_no_reque
             # All pods are replaced at once, so that they are gone before the sidecar has given up on them.
             namespace.must("patch", "deployment/web",
                            "--patch", '{"spec": {"strategy": {"rollingUpdate": {"maxSurge": "100%"}}}}')
-            namespace.must("rollout", "restart", "deployment/web")
-            namespace.wait_rolled_out("deployment/web")
+            old = web_pods(namespace).values()
+            # Without gossip there is no drain, so a request in flight would be lost as in a crash.
+            with proxy.paused():
+                namespace.must("rollout", "restart", "deployment/web")
+                namespace.wait_rolled_out("deployment/web")
+                wait_until(lambda: not any(client.call(accepts_connections, host) for host in old), "the old pods stop")
             wait_served_by(proxy, web_pods(namespace))
             record_property("old pods that the sidecar listed after the Service took over:", len(client.lookup().texts))
             wait_until(lambda: client.lookup().result == SERVFAIL, "the sidecar is isolated", 450)
