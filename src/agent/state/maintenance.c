@@ -138,13 +138,18 @@ void maintenance_set(struct maintenance *maintenance, struct span service, bool 
         log_entry(maintenance, entry, enable ? "in" : "no longer in", enable ? entry->reason : "");
     if (entry && !enable)
         remove_entry(maintenance, index_of(maintenance, service));
-    if (maintenance->file && is_lasting)
-        state_file_change(maintenance->file,
-                          &(struct state_change){.deadline = loop_now() + SAVE_TIMEOUT_NS,
-                                                 .done = done,
-                                                 .context = context});
-    else
+    /* The first drain also tries to replace a file in which 0.4.0 has left a temporary entry. */
+    if (!maintenance->file || (!is_lasting && state_file_version(maintenance->file) > 0)) {
         maintenance->config.publish(maintenance->config.context, done, context);
+        return;
+    }
+    if (!is_lasting)
+        maintenance->config.publish(maintenance->config.context, NULL, NULL);
+    state_file_change(maintenance->file,
+                      &(struct state_change){.deadline = loop_now() + SAVE_TIMEOUT_NS,
+                                             .is_optional = !is_lasting,
+                                             .done = done,
+                                             .context = context});
 }
 
 void maintenance_mark_in_turn(struct maintenance *maintenance, struct span service)
@@ -167,6 +172,8 @@ static void on_change_completed(void *context, struct state_change *change, cons
     BUFFER(message, STATE_FILE_SIZE_MAX);
     if (change->timed_out)
         return;
+    if (change->is_optional)
+        error = NULL;
     config->publish(config->context, error ? NULL : change->done, change->context);
     if (!error)
         return;

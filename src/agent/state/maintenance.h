@@ -54,7 +54,7 @@ const struct maintenance_entry *maintenance_find(const struct maintenance *maint
  * it again replaces the reason, unless the new one is empty. A temporary entry never replaces a
  * lasting one, and always yields to one. `done` is called once the change is saved and broadcast,
  * or has failed; that may be before this returns. Starting or ending a temporary drain does not
- * touch the file, so it works while the disk is full or stalled. */
+ * depend on the file, so it works while the disk is full or stalled. */
 void maintenance_set(struct maintenance *maintenance, struct span service, bool enable,
                      struct span reason, node_done *done, void *context);
 
