@@ -6,8 +6,8 @@ import pytest
 
 from agents import OURS, REPOSITORY, wait_until
 from findings_checker import FindingsChecker, over_rpc
-from findings_truth import (CUT, LOSSY, RULES, STALLED, TCP_DROPPED, UDP_DROPPED, Fact, Instance, Truth, is_right,
-                            may_remain)
+from findings_truth import (CUT, LEAVE_TIMED_OUT, LOSSY, RULES, STALLED, TCP_DROPPED, UDP_DROPPED, Fact, Instance, Truth,
+                            is_right, may_remain)
 from rpc import RpcClient
 
 NOW = 1000
@@ -45,6 +45,8 @@ CASES = {
     "crash of another member": (False, "failed", ["m3"], ends(2, 990)),
     "one of two crashed": (False, "failed", ["m2", "m3"], ends(2, 990)),
     "leave": (False, "failed", ["m2"], ends(2, 990, left=True)),
+    "leave that timed out": (True, "handler-interrupted", [], Fact(LEAVE_TIMED_OUT, 990, 990, ["m1"])),
+    "leave that timed out elsewhere": (False, "handler-interrupted", [], Fact(LEAVE_TIMED_OUT, 990, 990, ["m2"])),
     "quick restart": (False, "failed", ["m2"], ends(2, 990), Instance("m2", "10.0.0.2", 990.1)),
     "back long ago": (False, "failed", ["m2"], ends(2, 800), Instance("m2", "10.0.0.2", 900)),
     "future crash": (False, "failed", ["m2"], ends(2, 1001)),

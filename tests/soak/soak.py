@@ -34,7 +34,7 @@ import namespace  # noqa: E402
 from agents import TIMEOUT_S, SANITIZER, Agent, Cluster, Program, wait_until  # noqa: E402
 from clients import (Broken, Lingering, RpcTalk, descriptors, get, http_request)  # noqa: E402
 from findings_checker import FindingsChecker, over_rpc  # noqa: E402
-from findings_truth import FLOODED, NOT_READY  # noqa: E402
+from findings_truth import FLOODED, LEAVE_TIMED_OUT, NOT_READY  # noqa: E402
 from outage_checker import HTTP_PORT, OutageChecker, missing_tools  # noqa: E402
 from rpc import RpcClient  # noqa: E402
 
@@ -46,6 +46,7 @@ DESCRIPTORS_MAX = 28  # sockets, log, files, event loop, and a look-up or a stat
 STEPS_SHOWN = 40
 STEP_SECONDS = 180  # the longest, an outage, lasts a minute and waits for all members twice
 PROGRESS_SECONDS = 10
+LEAVE_TIMEOUT_S = 15  # the agent's default
 HANDLERS = {
     "quiet": "exit 0",
     "reads": "cat >/dev/null",
@@ -233,6 +234,7 @@ class Soak:
         agent = rng.choice(self.agents)
         way = rng.choice(("command", "interrupt", "terminate"))
         agent.left = True
+        began = time.monotonic()
         if way == "command":
             with RpcClient(agent, TIMEOUT_S) as client:
                 client.send("leave")
@@ -240,6 +242,8 @@ class Soak:
         else:
             agent.process.send_signal(signal.SIGINT if way == "interrupt" else signal.SIGTERM)
             agent.wait_exit()
+        if time.monotonic() - began >= LEAVE_TIMEOUT_S:
+            self.findings.end(self.findings.begin(LEAVE_TIMED_OUT, [agent.name]))
         self.check_end(agent)
         self.start(agent)
         return f"{agent.name}: left by {way}, and is back"

@@ -16,6 +16,7 @@ CUT = "cut"  # nothing passes
 # Conditions of a member.
 NO_SEEDS = "no seeds"  # discovery fails, or leads to no member
 FLOODED = "flooded"  # user events come faster than the network or the handlers take them
+LEAVE_TIMED_OUT = "leave timed out"  # its shutdown has used up leave_timeout, and so stopped waiting for handlers
 NOT_READY = "not ready"  # its application is not accepting requests yet
 TERMINATING = "terminating"  # its pod is being deleted, which puts it into maintenance
 # What the checker measures by itself, because a busy machine causes it.
@@ -237,6 +238,7 @@ RULES = {
     "maintenance": Rule(on_members(TERMINATING), 10),
     "queue-long": Rule(on_observer(FLOODED), 30),
     "events-dropped": Rule(on_observer(FLOODED), 605, True),
+    "handler-interrupted": Rule(on_observer(LEAVE_TIMED_OUT), 605, True),
     "paused": Rule(on_observer(STALLED), 125, True),
     "slow": Rule(on_observer(STALLED, LATE), 30, True),
 }
