@@ -191,3 +191,42 @@ def test_check_config_detects_missing_permissions(tmp_path, flag):
     assert started.returncode == checked.returncode == 1
     assert "permission denied" in answer(checked)
     assert answer(started) == answer(checked)
+
+
+def check_files(directory, files, *flags):
+    for name, settings in files.items():
+        (directory / name).write_text(json.dumps(settings), "utf-8")
+    return agents.run(OURS, "agent", "-check-config", f"-config-dir={directory}", "-bind=127.0.0.1", *flags)
+
+
+def test_the_json_report_has_each_value_with_its_origin_and_no_secret(tmp_path):
+    settings = {"role": "web", "rpc_auth": "sesame", "event_handlers": ['curl "http://me:sesame@example.com/"']}
+    done = check_files(tmp_path, {"a.json": settings}, "-format=json")
+    report = json.loads(done.stdout)
+    assert done.returncode == 0 and report["valid"] and "error" not in report
+    assert report["settings"]["role"] == {"value": "web", "origin": f"{tmp_path}/a.json"}
+    assert report["settings"]["profile"] == {"value": "lan", "origin": None}
+    assert "Deprecation warning" in done.stderr and "sesame" not in done.stdout
+
+
+@pytest.mark.parametrize("key, is_readable", [("profile", True), ("unheard_of", False)])
+def test_the_json_report_of_an_invalid_configuration_has_the_error(tmp_path, key, is_readable):
+    done = check_files(tmp_path, {"a.json": {key: "x"}}, "-format=json")
+    report = json.loads(done.stdout)
+    assert done.returncode == 1 and not report["valid"] and key in report["error"] and ("settings" in report) == is_readable
+
+
+def test_a_format_alone_starts_no_agent():
+    assert "requires -check-config" in agents.run(OURS, "agent", "-format=json", "-bind=127.0.0.1").stderr
+
+
+@pytest.mark.parametrize("files, warns", [
+    ({"local.json": {"services": {"web": {"port": 80, "weight": 5}}}, "service-web.json": {"services": {"web": 80}}}, True),
+    ({"agent.json": {"failover_time": "1s"}, "cluster.json": {"failover_time": "500ms"}}, True),
+    ({"cluster.json": {"failover_time": "500ms"}, "local.json": {"failover_time": "1s"}}, False),
+    ({"agent.json": {"retry_join": ["127.0.0.2"]}, "cluster.json": {"retry_join": ["127.0.0.2"]}}, False),
+    ({"local.json": {"services": {"api": 81}}, "service-web.json": {"services": {"web": 80}}}, False)])
+def test_a_setting_that_a_file_of_setup_replaces_gets_a_warning_that_names_both_files(tmp_path, files, warns):
+    done = check_files(tmp_path, files)
+    warnings = [line for line in done.stdout.splitlines() if "is ignored" in line and all(name in line for name in files)]
+    assert done.returncode == 0 and len(warnings) == warns

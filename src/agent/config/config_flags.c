@@ -23,7 +23,8 @@ static struct flag flag_of(const struct config_key *key, struct flag_value *valu
 
 struct config_flag_traits agent_config_flag_traits(struct span name)
 {
-    if (span_equal_text(name, "config-file") || span_equal_text(name, "config-dir"))
+    if (span_equal_text(name, "config-file") || span_equal_text(name, "config-dir") ||
+        span_equal_text(name, "format"))
         return (struct config_flag_traits){.takes_value = true, .loggable = true};
     for (const struct config_key *key = config_keys; key < config_keys + config_key_count; key++)
         if (key->flag && span_equal_text(name, key->flag))
@@ -60,9 +61,19 @@ static void mask_joined_secret(int argc, char **argv, struct buffer *error, size
     }
 }
 
+static bool check_format(const struct agent_flags *given, struct buffer *error)
+{
+    if (!given->format)
+        return true;
+    if (!given->check_only)
+        return buffer_refuse(error, "-format requires -check-config; for the log, use -log-format");
+    return strcmp(given->format, "text") == 0 || strcmp(given->format, "json") == 0 ||
+           buffer_refuse(error, "-format must be \"text\" or \"json\"");
+}
+
 bool agent_flags_parse(struct agent_flags *given, int argc, char **argv, struct buffer *error)
 {
-    struct flag flags[CONFIG_KEYS_MAX + 3];
+    struct flag flags[CONFIG_KEYS_MAX + 4];
     size_t count = 0, start = error->size;
     for (size_t i = 0; i < config_key_count; i++)
         if (config_keys[i].flag)
@@ -70,6 +81,7 @@ bool agent_flags_parse(struct agent_flags *given, int argc, char **argv, struct 
     flags[count++] = (struct flag){"config-file", FLAG_LIST, &given->files, NULL};
     flags[count++] = (struct flag){"config-dir", FLAG_LIST, &given->files, NULL};
     flags[count++] = (struct flag){"check-config", FLAG_BOOL, &given->check_only, NULL};
+    flags[count++] = (struct flag){"format", FLAG_STRING, &given->format, NULL};
     int first = flags_parse(flags, count, argc, argv, error);
     if (first < 0)
         mask_joined_secret(argc, argv, error, start);
@@ -78,7 +90,7 @@ bool agent_flags_parse(struct agent_flags *given, int argc, char **argv, struct 
         if (strcmp(argv[i], "-check-config") == 0 || strcmp(argv[i], "--check-config") == 0)
             given->check_only = true;
     given->ignored = first >= 0 && first < argc ? argv[first] : NULL;
-    return first >= 0;
+    return first >= 0 && check_format(given, error);
 }
 
 void agent_flags_fini(struct agent_flags *given)

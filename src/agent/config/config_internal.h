@@ -7,6 +7,7 @@
 #include "config.h"
 #include "flags.h"
 #include "json_reader.h"
+#include "json_writer.h"
 
 /* --- values (config_value.c, config_list.c, config_source.c) --- */
 
@@ -75,6 +76,9 @@ bool config_read_objects(struct agent_config *config, const struct config_key *k
                          struct span text, struct buffer *error);
 /* Appends a stored value without the headers, bodies and URL queries of its checks. */
 void config_append_masked_object(struct buffer *out, const char *text);
+
+/* Writes the JSON value `text` without the credentials of the URLs in its strings. */
+void config_write_redacted(struct json_writer *json, struct span text);
 
 /* --- expect_services and expect_jobs (config_expectations.c) --- */
 
@@ -156,6 +160,7 @@ struct agent_flags {
     struct flag_value values[CONFIG_KEYS_MAX];
     struct text_list files; /* -config-file and -config-dir in their common order */
     bool check_only;
+    const char *format;  /* of -check-config, or NULL */
     const char *ignored; /* the first argument that is not a flag, or NULL */
 };
 

@@ -14,7 +14,7 @@ enum {
     REPEAT_SEARCH_MAX = 256, /* an agent rejects more entries than that anyway */
 };
 
-enum masking { MASK_NOTHING, MASK_QUERIES, MASK_STRINGS };
+enum masking { MASK_NOTHING, MASK_CREDENTIALS, MASK_QUERIES, MASK_STRINGS };
 
 /* Also matches "header", since the report shows a configuration before it is validated. */
 static bool has_secret_values(struct span name)
@@ -26,6 +26,10 @@ static bool has_secret_values(struct span name)
 static void write_string(struct json_writer *json, struct span text, enum masking masking)
 {
     BUFFER(masked, ENTRY_SIZE_MAX);
+    if (masking == MASK_CREDENTIALS) {
+        json_write_string(json, log_redact_urls(text, &masked));
+        return;
+    }
     if (masking == MASK_QUERIES)
         log_append_without_queries(&masked, text);
     else if (masking == MASK_STRINGS)
@@ -120,14 +124,24 @@ bool config_read_objects(struct agent_config *config, const struct config_key *k
     return good;
 }
 
-void config_append_masked_object(struct buffer *out, const char *text)
+static void write_masked(struct json_writer *json, struct span text, enum masking masking)
 {
     struct json_document document;
-    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
-    if (!json_read(&document, span_text(text), NULL, IGNORED_ERROR)) {
-        json_write_null(&json);
+    if (!json_read(&document, text, NULL, IGNORED_ERROR)) {
+        json_write_null(json);
         return;
     }
-    write_value(&json, document.root, MASK_QUERIES);
+    write_value(json, document.root, masking);
     json_document_fini(&document);
+}
+
+void config_append_masked_object(struct buffer *out, const char *text)
+{
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
+    write_masked(&json, span_text(text), MASK_QUERIES);
+}
+
+void config_write_redacted(struct json_writer *json, struct span text)
+{
+    write_masked(json, text, MASK_CREDENTIALS);
 }

@@ -6,10 +6,12 @@
 
 #include "duration.h"
 #include "json_writer.h"
+#include "log_redact.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 
-enum { VALUE_SIZE_MAX = 4096 };
+enum { VALUE_SIZE_MAX = 4096, OVERRIDES_MAX = 16 };
 
 /* --- formatting values as JSON --- */
 
@@ -92,6 +94,43 @@ void config_forget_sources(struct agent_config *config, const struct config_key 
     *sources = (struct config_sources){NULL, 0};
 }
 
+static const char *file_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}
+
+static bool is_file_of_setup(const char *name)
+{
+    return strcmp(name, "cluster.json") == 0 || fnmatch("service-*.json", name, 0) == 0 ||
+           fnmatch("proxy-*.json", name, 0) == 0;
+}
+
+/* A later file usually overrides an earlier one on purpose. The files of `serf setup` are the exception,
+ * because the user has not chosen their place in the order. */
+static void note_override(struct agent_config *config, const struct config_key *key,
+                          struct span element)
+{
+    const struct config_sources *sources = &config->sources[key - config_keys];
+    const char *name = file_name(config->origin);
+    if (key->type == CONFIG_LIST || key->empty_is_value || !is_file_of_setup(name) ||
+        config->repeats.count >= OVERRIDES_MAX)
+        return;
+    size_t i = sources->count;
+    while (i > 0 && !span_equal_text(element, sources->items[i - 1].element))
+        i--;
+    if (i == 0 || strcmp(file_name(sources->items[i - 1].origin), name) == 0)
+        return;
+    BUFFER(line, VALUE_SIZE_MAX);
+    buffer_append_text(&line, "Warning: ");
+    buffer_append_quoted(&line, element.size > 0 ? element : span_text(key->name));
+    buffer_printf(&line,
+                  " in %s is ignored, because %s is read later and replaces it; make the "
+                  "change in that file instead",
+                  sources->items[i - 1].origin, config->origin);
+    text_list_append(&config->repeats, buffer_span(&line));
+}
+
 void config_note_source(struct agent_config *config, const struct config_key *key,
                         struct span element)
 {
@@ -101,6 +140,7 @@ void config_note_source(struct agent_config *config, const struct config_key *ke
         config->sources = calloc(config_key_count, sizeof(*config->sources));
     if (!config->sources)
         return;
+    note_override(config, key, element);
     if (key->type != CONFIG_LIST && key->type != CONFIG_MAP)
         config_forget_sources(config, key);
     struct config_sources *sources = &config->sources[key - config_keys];
@@ -243,4 +283,43 @@ void agent_config_report(const struct agent_config *config, struct buffer *out)
         agent_config_append_source(&config_keys[i], config, out);
         buffer_append_u8(out, '\n');
     }
+}
+
+static void write_setting(struct json_writer *json, const struct config_key *key,
+                          const struct agent_config *config)
+{
+    BUFFER(value, CONFIG_REPORT_SIZE_MAX);
+    BUFFER(origin, CONFIG_REPORT_SIZE_MAX);
+    append_value(&value, key, config);
+    agent_config_append_source(key, config, &origin);
+    json_key(json, key->name);
+    json_begin_object(json);
+    json_key(json, "value");
+    config_write_redacted(json, buffer_span(&value));
+    if (find_source(config, key, NULL))
+        json_field_string(json, "origin", buffer_span(&origin));
+    else
+        json_field_null(json, "origin");
+    json_end_object(json);
+}
+
+void agent_config_report_json(const struct agent_config *config, const char *error,
+                              struct buffer *out)
+{
+    BUFFER(redacted, CONFIG_REPORT_SIZE_MAX);
+    struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
+    json_begin_object(&json);
+    json_field_bool(&json, "valid", !error);
+    if (error)
+        json_field_string(&json, "error", log_redact_urls(span_text(error), &redacted));
+    if (config) {
+        json_key(&json, "settings");
+        json_begin_object(&json);
+        for (size_t i = 0; i < config_key_count; i++)
+            if (config_keys[i].type != CONFIG_SECTION)
+                write_setting(&json, &config_keys[i], config);
+        json_end_object(&json);
+    }
+    json_end_object(&json);
+    buffer_append_u8(out, '\n');
 }
