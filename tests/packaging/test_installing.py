@@ -190,7 +190,8 @@ def test_a_configuration_that_no_agent_starts_with_fails_the_reload(tmp_path):
         agent.chmod(0o755)
         with subprocess.Popen([agent, "agent", "-node=a b", "-rejoin", "true"], stdin=subprocess.PIPE) as process:
             # The kernel shows the interpreter of a script first.
-            words = command.replace("${MAINPID}", str(process.pid)).replace("$$", "$")
+            words = command.replace("$MAINPID", str(process.pid)).replace(
+                "@check_before_reload@", shlex.quote(str(ROOT / "packaging/scripts/check-before-reload")))
             done = subprocess.run(words, shell=True, check=False, stdout=subprocess.PIPE, text=True)
             process.stdin.close()
         assert done.stdout == "==> result\n"
