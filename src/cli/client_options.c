@@ -1,6 +1,7 @@
 /* Option parsing, connecting and error reporting for the commands that talk to an agent. */
 #include "client_options.h"
 
+#include "default_agent.h"
 #include "loop.h"
 #include "rpc_client.h"
 #include "text_map.h"
@@ -16,12 +17,10 @@
  * members` works. */
 #define STARTUP_GRACE_NS NANOSECONDS_PER_S
 
-#define PACKAGE_SOCKET RPC_ADDRESS_UNIX "/var/lib/serf/rpc.sock"
-
 enum { REDIAL_INTERVAL_MS = 20 };
 
 /* What options->address points to if none was given. Messages name the address that is in use. */
-static char default_address[sizeof PACKAGE_SOCKET] = RPC_ADDRESS_DEFAULT;
+static char default_address[sizeof AGENT_ADDRESS] = RPC_ADDRESS_DEFAULT;
 
 static const char *getenv_or(const char *name, const char *otherwise)
 {
@@ -175,17 +174,31 @@ static struct rpc_client *open_package_socket(const char *auth_key, uint64_t dea
     struct rpc_open_failure second;
     BUFFER(reason, CLI_ERROR_SIZE_MAX);
     struct rpc_client *client =
-        rpc_client_open_until(PACKAGE_SOCKET, auth_key, deadline, &second, &reason, advice);
+        rpc_client_open_until(AGENT_ADDRESS, auth_key, deadline, &second, &reason, advice);
     if (!client && second.code == RPC_OPEN_CONNECT_FAILED)
         buffer_printf(advice, "%s; if the agent listens there, run this command with sudo",
                       buffer_text(&reason));
     if (!client && (second.code == RPC_OPEN_NO_SOCKET || second.code == RPC_OPEN_CONNECT_FAILED))
         return NULL;
-    snprintf(default_address, sizeof default_address, PACKAGE_SOCKET);
+    snprintf(default_address, sizeof default_address, AGENT_ADDRESS);
     *failure = second;
     buffer_reset(error);
     buffer_append_span(error, buffer_span(&reason));
     error->code = reason.code;
+    return client;
+}
+
+static struct rpc_client *open_set_up_agent(const char *auth_key, uint64_t deadline,
+                                            struct rpc_open_failure *failure, struct buffer *error,
+                                            struct buffer *advice)
+{
+    snprintf(default_address, sizeof default_address, AGENT_ADDRESS);
+    struct rpc_client *client =
+        rpc_client_open_until(AGENT_ADDRESS, auth_key, deadline, failure, error, advice);
+    if (!client && failure->code == RPC_OPEN_CONNECT_FAILED && geteuid() != 0)
+        buffer_append_text(advice, "run this command with sudo");
+    if (!client && failure->code == RPC_OPEN_NO_SOCKET)
+        error->code = ERROR_CONNECTION_REFUSED;
     return client;
 }
 
@@ -194,6 +207,8 @@ struct rpc_client *client_open(const struct client_options *options, uint64_t de
                                struct buffer *advice)
 {
     bool given = options->address != default_address;
+    if (!given && default_agent_skips_port())
+        return open_set_up_agent(options->auth_key, deadline, failure, error, advice);
     struct rpc_client *client =
         rpc_client_open_until(given ? options->address : RPC_ADDRESS_DEFAULT, options->auth_key,
                               deadline, failure, error, advice);

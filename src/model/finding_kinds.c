@@ -32,8 +32,8 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "both directions.",
         .properties = FINDING_CAUSES_FAILURE | FINDING_IS_MUTUAL},
     [FINDING_KEY_DIFFERS] = {.name = "key-differs", .fix =
-        "Compare `serf keys -list` on both sides. On the smaller side, run `serf keys -install "
-        "KEY` and `serf keys -use KEY` with the other side's key, and ignore the members that "
+        "Compare `serf keys -list` on both sides. On the smaller side, run `serf keys -install=-` "
+        "and `serf keys -use=-`, paste the other side's key, and ignore the members that "
         "do not answer. If one side has no keys, set `keyring_file` there, and restart it.",
         .properties = FINDING_CAUSES_FAILURE},
     [FINDING_LABEL_DIFFERS] = {.name = "label-differs", .fix =

@@ -32,7 +32,6 @@ enum {
     EAGER_FLUSH_BYTES = 8192,
     LINGERING_MAX = 256,
     LINGERING_BYTES_MAX = 64 * 1024 * 1024,
-    SEGMENT_SIZE = 1220, /* fits the minimum IPv6 MTU of 1280; tunnels may drop larger segments */
 };
 
 enum state {
@@ -567,7 +566,7 @@ static void dial(struct connection *c, uint64_t deadline)
 struct connection *connection_open(struct loop *loop, const struct endpoint *remote,
                                    uint64_t deadline, const struct connection_callbacks *callbacks)
 {
-    int family = family_of(remote), segment = SEGMENT_SIZE;
+    int family = family_of(remote);
     int descriptor = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     int reason = descriptor < 0 ? errno : 0;
     descriptor_limit_note(reason);
@@ -579,8 +578,7 @@ struct connection *connection_open(struct loop *loop, const struct endpoint *rem
     }
     if (descriptor >= 0) {
         tcp_set_options(descriptor);
-        /* Limits both directions. */
-        setsockopt(descriptor, IPPROTO_TCP, TCP_MAXSEG, &segment, sizeof segment);
+        tcp_limit_segments(descriptor);
     }
     c->failure = reason;
     c->callbacks = *callbacks;

@@ -13,8 +13,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Sends a request that has exactly one reply. Returns 0 or an errno. */
-static int ask(int descriptor, uint16_t flags, const struct inet_diag_req_v2 *body)
+/* Sends a request that has exactly one reply. Returns 0 or an errno. If the reply describes a socket,
+ * its user is stored in `owner`. */
+static int ask(int descriptor, uint16_t flags, const struct inet_diag_req_v2 *body, uid_t *owner)
 {
     const struct {
         struct nlmsghdr header;
@@ -24,11 +25,15 @@ static int ask(int descriptor, uint16_t flags, const struct inet_diag_req_v2 *bo
         *body};
     struct {
         struct nlmsghdr header;
-        int error; /* of NLMSG_ERROR and NLMSG_DONE; the rest of a reply is discarded */
+        union { /* the rest of a reply is discarded */
+            struct inet_diag_msg socket;
+            int error; /* of NLMSG_ERROR and NLMSG_DONE */
+        };
     } reply = {0};
     if (send(descriptor, &request, sizeof request, 0) < 0 ||
         recv(descriptor, &reply, sizeof reply, 0) < 0)
         return errno;
+    *owner = reply.socket.idiag_uid;
     return reply.header.nlmsg_type == SOCK_DIAG_BY_FAMILY ? 0 : -reply.error;
 }
 
@@ -41,7 +46,7 @@ int listener_lookup_open(int *descriptor)
      * that selects no state tells the two apart. */
     const struct inet_diag_req_v2 nothing = {.sdiag_family = AF_INET,
                                              .sdiag_protocol = IPPROTO_TCP};
-    int error = ask(opened, NLM_F_REQUEST | NLM_F_DUMP, &nothing);
+    int error = ask(opened, NLM_F_REQUEST | NLM_F_DUMP, &nothing, &(uid_t){0});
     if (error == 0)
         *descriptor = opened;
     else
@@ -49,7 +54,7 @@ int listener_lookup_open(int *descriptor)
     return error == ENOENT ? EPROTONOSUPPORT : error;
 }
 
-int listener_lookup(int descriptor, const struct endpoint *address, bool *listening)
+static int look_up(int descriptor, const struct endpoint *address, bool *listening, uid_t *owner)
 {
     assert(address->address_size > 0);
     /* No connection has a remote port of 0, so only a listener can match. */
@@ -59,8 +64,24 @@ int listener_lookup(int descriptor, const struct endpoint *address, bool *listen
         .id = {.idiag_sport = htons(address->port),
                .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}};
     memcpy(request.id.idiag_src, address->address, address->address_size);
-    int error = ask(descriptor, NLM_F_REQUEST, &request);
+    int error = ask(descriptor, NLM_F_REQUEST, &request, owner);
     bool lacks_ipv6 = error == EINVAL && request.sdiag_family == AF_INET6;
     *listening = error == 0;
     return error == ENOENT || lacks_ipv6 ? 0 : error;
+}
+
+int listener_lookup(int descriptor, const struct endpoint *address, bool *listening)
+{
+    return look_up(descriptor, address, listening, &(uid_t){0});
+}
+
+bool listener_lookup_owner(const struct endpoint *address, uid_t *owner)
+{
+    int descriptor = -1;
+    bool listening = false;
+    if (listener_lookup_open(&descriptor) != 0)
+        return false;
+    look_up(descriptor, address, &listening, owner);
+    close(descriptor);
+    return listening;
 }

@@ -7,6 +7,7 @@
 #include "endpoint.h"
 
 #include <errno.h>
+#include <sys/types.h>
 
 /* Stores a descriptor that the caller closes, and returns 0. Returns an errno if the kernel or a
  * sandbox does not allow lookups, and leaves `*descriptor` unchanged. */
@@ -16,6 +17,10 @@ int listener_lookup_open(int *descriptor);
  * an errno. Wildcard, dual-stack and SO_REUSEPORT listeners count. The address is assumed to be
  * local, NAT is not applied, and a listener that is bound to a device is not found. */
 int listener_lookup(int descriptor, const struct endpoint *address, bool *listening);
+
+/* Finds the user who has created that listener. Returns false if there is no listener, or if the lookup
+ * fails. */
+bool listener_lookup_owner(const struct endpoint *address, uid_t *owner);
 
 /* Returns whether a result of these functions means that trying again is useless, unlike success or a
  * shortage of descriptors or memory. */

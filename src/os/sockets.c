@@ -165,3 +165,9 @@ void tcp_set_options(int descriptor)
     setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
     setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
 }
+
+void tcp_limit_segments(int descriptor)
+{
+    const int size = 1220; /* 1280, less the headers of IPv6 and TCP */
+    setsockopt(descriptor, IPPROTO_TCP, TCP_MAXSEG, &size, sizeof size);
+}

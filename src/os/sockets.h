@@ -25,4 +25,8 @@ struct endpoint bound_socket_endpoint(int descriptor);
  * with it, that takes a few minutes. */
 void tcp_set_options(int descriptor);
 
+/* Keeps the segments of both directions within the minimum IPv6 MTU, because tunnels may drop larger
+ * ones. Call it before connecting. */
+void tcp_limit_segments(int descriptor);
+
 #endif

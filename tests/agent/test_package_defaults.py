@@ -1,10 +1,12 @@
 """What the program does for the setup that docs/install.md recommends: a Unix socket and an unprivileged user."""
 
+import shutil
 import subprocess
 
 import pytest
 
 from agents import OURS, environment, next_host, run, wait_until
+from namespace import NEEDS_ROOT, NOBODY, can_switch_user
 
 SOCKET = "unix:/var/lib/serf/rpc.sock"
 
@@ -56,6 +58,46 @@ def test_a_given_address_and_the_default_port_come_before_the_socket(cluster, tm
     assert run(OURS, "members", env=environment(SERF_RPC_ADDR="127.0.0.1:7373"), launcher=machine).returncode == 1
     cluster.agent(OURS, "default", host="127.0.0.1")
     assert run(OURS, "members", launcher=machine).stdout.split()[0] == "default"
+
+
+def mark_as_set_up(tmp_path):
+    (tmp_path / "lib/serf-setup/etc/serf").mkdir(parents=True)
+    (tmp_path / "lib/serf-setup/etc/serf/cluster.json").touch()
+    (tmp_path / "lib/serf").chmod(0o750)
+
+
+def test_after_setup_no_command_of_root_defaults_to_another_users_agent(cluster, tmp_path, machine):
+    if not can_switch_user():
+        pytest.skip(NEEDS_ROOT)
+    packaged = start(cluster, tmp_path, machine)
+    shutil.copy(OURS.path, tmp_path / "lib/program")
+    as_user = [*machine, "setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "/var/lib/program"]
+    with subprocess.Popen([*as_user, "agent", "-node=foreign", f"-bind={next_host()}"], stdout=subprocess.DEVNULL) as foreign:
+        try:
+            wait_until(lambda: "foreign" in run(OURS, "members", launcher=machine).stdout, "the default port comes first")
+            mark_as_set_up(tmp_path)
+            assert run(OURS, "members", launcher=machine).stdout.startswith("packaged")
+            assert subprocess.run([*as_user, "members"], capture_output=True, check=False).stdout.startswith(b"foreign")
+            packaged.terminate()
+            assert run(OURS, "members", launcher=machine).returncode == 1
+            assert "foreign" in run(OURS, "members", "-rpc-addr=127.0.0.1:7373", launcher=machine).stdout
+        finally:
+            foreign.kill()
+
+
+def test_after_setup_ones_own_agent_on_the_default_port_still_comes_first(cluster, tmp_path, machine):
+    mark_as_set_up(tmp_path)
+    start(cluster, tmp_path, machine)
+    cluster.agent(OURS, "own", host="127.0.0.1")
+    assert run(OURS, "members", launcher=machine).stdout.split()[0] == "own"
+
+
+@pytest.mark.parametrize("command", ["members", "status", "deploy web v1", "members -rpc-addr=127.0.0.1:7373"])
+def test_after_setup_a_stopped_agent_is_to_be_started_with_systemctl(cluster, tmp_path, machine, command):
+    assert '"serf agent"' in run(OURS, *command.split(), launcher=machine).stderr
+    mark_as_set_up(tmp_path)
+    advice = run(OURS, *command.split(), launcher=machine).stderr
+    assert "systemctl start serf" in advice and '"serf agent"' not in advice
 
 
 def test_errors_of_the_socket_are_reported(cluster, tmp_path, machine):

@@ -18,7 +18,9 @@ fuzz_targets = {
   'rpc': rpc,
   'snapshot': serf,
   'stream': wire,
+  'template': cli,
   'text': agent,
+  'token': cli,
 }
 foreach name, module : fuzz_targets
   executable('fuzz_' + name, 'fuzz_' + name + '.c', dependencies: module,

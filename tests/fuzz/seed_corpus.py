@@ -318,13 +318,22 @@ CLIENT = {
     "clocks": b'\1{"time": %d}\n{"time": %d}' % (-2**63, 2**63 - 1),
 }
 
+INSTANCES = b"\0" + p.pack({"Members": [{"Addr": p.address("10.0.0.3"), "Name": state, "Port": 7946, "Status": "alive",
+                                         "Tags": {"role": "a b", "svc:web": f"80:{state}"}} for state in ("passing", "failing")]})
+TEMPLATE = {
+    "service": b"{{each service=web}}\n{{name}} {{host}}:{{service.port}}{{between}},{{else}}none{{end}}\n" + INSTANCES,
+    "fallback": b"{{each fallback=web max=1}}{{tag.role}} {{service.weight}}{{end}}" + INSTANCES,
+}
+TOKEN = {"fields": b"\x100123456789abcdef\4\12\0\0\1\x1f\x0a", "text": b"serf-token-1-1030313233",
+         "key": b"MDEyMzQ1Njc4OWFiY2RlZg==\n", "seeds": b"lb-1,10.0.0.1:8000 [fd00::1]:1"}
+
 TARGETS = {
     "packet": DATAGRAMS, "core": {**CORE, **{name: core(packet(data), WAIT)
                                              for name, data in DATAGRAMS.items()}},
     "stream": {name: bytes([1, 9]) + data for name, data in STREAMS.items()},
     "dns": DNS, "http": HTTP, "rpc": RPC, "config": CONFIG, "keyring": KEYRING, "snapshot": SNAPSHOT,
     "kube": KUBE, "api": API, "dns_server": DNS_SERVER, "mdns": MDNS, "expression": EXPRESSION, "check": CHECK,
-    "events": EVENTS, "client": CLIENT,
+    "events": EVENTS, "client": CLIENT, "template": TEMPLATE, "token": TOKEN,
     "text": {name: bytes([index]) + data for index, (name, data) in enumerate(TEXT.items())},
     "encryption": {name: bytes([index, 9]) + data for index, (name, data) in enumerate(STREAMS.items())},
 }

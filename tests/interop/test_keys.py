@@ -5,6 +5,7 @@ import base64
 import itertools
 import json
 import stat
+import subprocess
 
 import pytest
 
@@ -148,6 +149,21 @@ def test_each_step_of_a_rotation_names_the_members_that_missed_it(cluster):
         assert done.stderr.startswith("serf: failed members ") and remedy in done.stderr
         assert done.stderr.endswith(f": {lost.name}\n")
     assert asker.run("keys", "-list").stderr == ""
+
+
+def test_a_rotation_reads_its_keys_from_standard_input_and_names_a_member_that_has_left(cluster):
+    asker, off = grow_with_files(cluster, OURS, OURS)
+    off.interrupt()
+    cluster.wait_status(off.name, "left", agents=[asker])
+
+    def step(name, saved):
+        return subprocess.run([OURS.path, "keys", f"-rpc-addr={asker.rpc_address}", f"-{name}=-"], input=saved,
+                              capture_output=True, check=False)
+    assert b"no key on standard input" in step("install", b"\n").stderr
+    for done in (step("install", NEW.encode()), step("use", f"{NEW}\r\n".encode("utf-16")),
+                 step("remove", f'\n"{OLD}"\n'.encode("utf-8-sig"))):
+        assert done.returncode == 0 and done.stderr.endswith(f": {off.name}\n".encode())
+    assert listed(asker) == {NEW: "1/1"}
 
 
 def test_keys_change_while_members_come_and_go(cluster):

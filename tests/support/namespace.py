@@ -12,7 +12,7 @@ import subprocess
 
 import pytest
 
-STATE_DIRECTORY = "/var/lib/serf"
+INSTALLED_DIRECTORIES = ("/var/lib/serf", "/var/lib/serf-setup", "/etc/serf")
 MS_REC = 0x4000
 MS_PRIVATE = 0x40000
 CLONE_NEWNS = 0x20000
@@ -47,13 +47,12 @@ def _bring_loopback_up():
 
 def _hide_installed_agent():
     """A command without an address falls back on the socket of the machine's own agent, which no test may reach."""
-    if not os.path.isdir(STATE_DIRECTORY):
-        return
-    _unshare(CLONE_NEWNS)
-    if (_libc.mount(None, b"/", None, ctypes.c_ulong(MS_REC | MS_PRIVATE), None) != 0 or
-            _libc.mount(b"tmpfs", STATE_DIRECTORY.encode(), b"tmpfs", ctypes.c_ulong(0), None) != 0):
-        code = ctypes.get_errno()
-        raise OSError(code, os.strerror(code), STATE_DIRECTORY)
+    for directory in filter(os.path.isdir, INSTALLED_DIRECTORIES):
+        _unshare(CLONE_NEWNS)
+        if (_libc.mount(None, b"/", None, ctypes.c_ulong(MS_REC | MS_PRIVATE), None) != 0 or
+                _libc.mount(b"tmpfs", directory.encode(), b"tmpfs", ctypes.c_ulong(0), None) != 0):
+            code = ctypes.get_errno()
+            raise OSError(code, os.strerror(code), directory)
 
 
 def enter():

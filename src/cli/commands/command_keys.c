@@ -3,6 +3,7 @@
 #include "pair_list.h"
 #include "readable_text.h"
 #include "rpc_error.h"
+#include "secret_input.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -11,14 +12,15 @@ static const char help[] =
     "Usage: serf keys [options]...\n"
     "\n"
     "  Lists or changes the encryption keys on all members. To rotate a key, install\n"
-    "  the new one, use it, and then remove the old one.\n"
+    "  the new one, use it, and then remove the old one. A key of \"-\" is read from\n"
+    "  standard input, which other users cannot see, unlike an argument.\n"
     "\n"
     "Examples:\n"
     "\n"
     "  serf keys -list\n"
-    "  serf keys -install=\"$NEW_KEY\"\n"
-    "  serf keys -use=\"$NEW_KEY\"\n"
-    "  serf keys -remove=\"$OLD_KEY\"\n"
+    "  serf keys -install=- <new.key\n"
+    "  serf keys -use=- <new.key\n"
+    "  serf keys -remove=- <old.key\n"
     "\n"
     "Options:\n"
     "\n"
@@ -35,7 +37,7 @@ static const char help[] =
 struct key_action {
     enum rpc_command command;
     const char *begin, *end, *failed;
-    const char *failed_member_hint; /* the hint to print if there are failed members, or NULL */
+    const char *absence_hint; /* continues "failed members ...", or is NULL */
 };
 
 static const struct key_action list_action = {
@@ -44,15 +46,15 @@ static const struct key_action list_action = {
 static const struct key_action install_action = {
     RPC_INSTALL_KEY, "Installing key on all members...", "Successfully installed key!",
     "Error installing key",
-    "failed members did not install it: install it again once they are back, before you use it"};
+    "did not install it: install it again once they are back, before you use it"};
 static const struct key_action use_action = {
     RPC_USE_KEY, "Changing primary key on all members...", "Successfully changed primary key!",
     "Error changing primary key",
-    "failed members without this key can't return until you install and use it on them, too"};
+    "without this key can't return until you install and use it on them, too"};
 static const struct key_action remove_action = {
     RPC_REMOVE_KEY, "Removing key on all members...", "Successfully removed key!",
     "Error removing key",
-    "failed members that have no other key can't return until you install and use the new one on "
+    "that have no other key can't return until you install and use the new one on "
     "them, too"};
 
 /* Prints a table row for each entry of `map`. If `keys` is NULL, the entries are members with their
@@ -81,12 +83,16 @@ static void print_pairs(struct span map, const struct rpc_key_response *keys)
     printf("%s\n", buffer_text(&out));
 }
 
-/* Only live members take part in a key operation. Failed members return with their old keys. */
-static void advise_about_failed_members(const struct client_options *options, const char *advice)
+/* Only live members take part in a key operation, and the others return with their old keys. A machine
+ * that was shut down in an orderly way has left, but is as likely to return as one that has failed. */
+static void advise_about_absent_members(const struct client_options *options, const char *advice)
 {
     BUFFER(failed, CLI_ERROR_SIZE_MAX);
-    if (cluster_list_failed(options, &failed))
-        advise("%s: %s", advice, buffer_text(&failed));
+    BUFFER(left, CLI_ERROR_SIZE_MAX);
+    if (cluster_list_members(options, "failed", &failed))
+        advise("failed members %s: %s", advice, buffer_text(&failed));
+    if (cluster_list_members(options, "leaving left", &left))
+        advise("stopped members %s: %s", advice, buffer_text(&left));
 }
 
 /* Stops an interactive user from locking out failed members by accident. Scripts are not stopped,
@@ -95,7 +101,7 @@ static bool would_lock_out(const struct client_options *options, const struct ke
 {
     BUFFER(failed, CLI_ERROR_SIZE_MAX);
     if ((action != &use_action && action != &remove_action) || !stderr_is_terminal() ||
-        !cluster_list_failed(options, &failed))
+        !cluster_list_members(options, "failed", &failed))
         return false;
     advise("these members have failed, and can't return without the key that the others use: %s; "
            "wait until they are back, remove them with \"serf force-leave -prune\", or repeat the "
@@ -134,8 +140,8 @@ static int perform(const struct client_options *options, struct rpc_client *clie
         client_error(options, action->failed, &error);
         advise_about_messages(response.messages);
     }
-    if (action->failed_member_hint)
-        advise_about_failed_members(options, action->failed_member_hint);
+    if (action->absence_hint)
+        advise_about_absent_members(options, action->absence_hint);
     return !good;
 }
 
@@ -158,6 +164,16 @@ static int run(int argc, char **argv)
             advise("specify one of -install, -use, -remove or -list");
         return 1;
     }
+    SECRET_BUFFER(input, SECRET_INPUT_SIZE_MAX);
+    const char *key = *install != '\0' ? install : *use != '\0' ? use : removed;
+    if (strcmp(key, "-") == 0) {
+        secret_input_read("key", NULL, &input);
+        if (input.size == 0) {
+            advise("there is no key on standard input");
+            return 1;
+        }
+        key = buffer_text(&input);
+    }
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);
     if (!client)
         return 1;
@@ -167,7 +183,6 @@ static int run(int argc, char **argv)
                                                          : &remove_action;
     if (!force && would_lock_out(&options, action))
         return 1;
-    const char *key = *install != '\0' ? install : *use != '\0' ? use : removed;
     return perform(&options, client, action, key);
 }
 

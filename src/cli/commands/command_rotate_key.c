@@ -229,7 +229,7 @@ static void detect_rollout(struct rotate_key *rotate)
 static void print_failed_members(const struct rotate_key *rotate)
 {
     BUFFER(failed, CLI_ERROR_SIZE_MAX);
-    if (cluster_list_failed(&rotate->client, &failed))
+    if (cluster_list_members(&rotate->client, "failed", &failed))
         print_progress("Failed members, to be restarted when they return: %s",
                        buffer_text(&failed));
 }

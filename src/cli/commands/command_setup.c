@@ -25,6 +25,7 @@ static const char help[] =
     "\n"
     "  serf setup cluster\n"
     "  serf setup join\n"
+    "  serf setup join -seeds=10.0.0.1,10.0.0.2 <cluster.key\n"
     "  serf setup service -deploy=/srv/web/release web http://127.0.0.1:8000/\n"
     "  serf setup proxy -cert=/etc/ssl/private/web.pem web\n"
     "\n"
@@ -32,6 +33,9 @@ static const char help[] =
     "\n"
     "  -bind=ADDRESS             For cluster and join, the IP address or subnet on\n"
     "                            which members reach this machine.\n"
+    "  -seeds=HOST,...           For join, the members to look for, which may include\n"
+    "                            this machine and need not exist yet. Standard input\n"
+    "                            then has a key from serf keygen, or a token.\n"
     "  -port=PORT                For service, the port to publish. Default: that of\n"
     "                            the check's URL.\n"
     "  -deploy=FILE              For service, the release script. serf deploy runs it\n"
@@ -56,7 +60,7 @@ static const struct subcommand {
     setup_subcommand *run;
 } subcommands[] = {
     {"cluster", "bind", "", 0, setup_cluster},
-    {"join", "bind", ", which asks for the token from \"serf setup token\"", 0, setup_join},
+    {"join", "bind seeds", ", which asks for the token from \"serf setup token\"", 0, setup_join},
     {"token", "", "", 0, setup_token},
     {"service", "deploy port remove timeout wait", " NAME CHECK", 2, setup_service},
     {"proxy", "cert listen print remove tcp", " NAME", 1, setup_proxy},
@@ -88,6 +92,7 @@ static bool parse(const struct subcommand *subcommand, int argc, char **argv,
         {"port", FLAG_INTEGER, &options->port, &parsed->has_port},
         {"print", FLAG_BOOL, &options->print, NULL},
         {"remove", FLAG_BOOL, &options->remove, NULL},
+        {"seeds", FLAG_STRING, &options->seeds, NULL},
         {"tcp", FLAG_BOOL, &options->proxy.tcp, NULL},
         {"timeout", FLAG_DURATION, &options->timeout, &parsed->has_limits},
         {"wait", FLAG_DURATION, &options->wait, &parsed->has_limits},

@@ -7,6 +7,7 @@
 #include "base64.h"
 #include "pair_list.h"
 #include "time_units.h"
+#include "words.h"
 
 enum {
     KEY_TEXT_SIZE = 64,
@@ -154,14 +155,15 @@ bool cluster_fetch_members(const struct client_options *options, struct member_l
     return client && client_read_members(client, list, IGNORED_ERROR);
 }
 
-bool cluster_list_failed(const struct client_options *options, struct buffer *names)
+bool cluster_list_members(const struct client_options *options, const char *statuses,
+                          struct buffer *names)
 {
     SCOPED(member_list_fini) struct member_list list = {0};
     if (!cluster_fetch_members(options, &list))
         return false;
     for (size_t i = 0; i < list.count; i++) {
         const struct rpc_member *member = &list.members[i];
-        if (span_equal_text(member->status, "failed"))
+        if (words_include(statuses, member->status))
             buffer_printf(names, "%s%.*s", names->size ? ", " : "", SPAN_PRINT(member->name));
     }
     return names->size > 0;

@@ -36,9 +36,10 @@ bool cluster_keys_step(const struct client_options *options, enum rpc_command co
  * answer. */
 bool cluster_fetch_members(const struct client_options *options, struct member_list *list);
 
-/* Writes the names of the failed members, separated by ", ", to the empty buffer `names`. Returns
- * false if there are none or the agent does not answer. */
-bool cluster_list_failed(const struct client_options *options, struct buffer *names);
+/* Writes the names of the members that have one of the space-separated `statuses` to the empty
+ * buffer `names`, separated by ", ". Returns false if there are none or the agent does not answer. */
+bool cluster_list_members(const struct client_options *options, const char *statuses,
+                          struct buffer *names);
 
 /* Counts the members that are in both lists and have not left in either. */
 size_t cluster_count_remaining(const struct member_list *before, const struct member_list *now);

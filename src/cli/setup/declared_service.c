@@ -14,23 +14,31 @@
 #define RELOAD           "systemctl reload serf.service"
 #define DRAIN_UNIT       "serf-drain.service"
 #define DRAIN_ORDER_FILE "/etc/systemd/system/service.d/serf-drain.conf"
+#define SCOPE_ORDER_FILE "/etc/systemd/system/scope.d/serf-drain.conf"
 /* This applies to every service of the machine, so it is not a link that a rollback would leave dangling. */
 #define DRAIN_ORDER                                                                                \
     "# At shutdown, drain this machine before any service stops.\n[Unit]\nBefore=" DRAIN_UNIT "\n"
+/* Containers run in scopes. If systemd stops one before podman-restart.service does, Podman 4.3 keeps
+ * restarting it, and the shutdown hangs for 90 s. */
+#define SCOPE_ORDER                                                                                \
+    "# At shutdown, drain this machine before any container stops.\n[Unit]\nBefore=" DRAIN_UNIT    \
+    " podman-restart.service\n"
 
 #define FIRST_RESULT_NS (30 * NANOSECONDS_PER_S)
 #define DRAIN_NS        (5 * NANOSECONDS_PER_S)
 
 bool unit_options_plan(struct setup *setup, const char *path, const char *options)
 {
+    BUFFER(text, CHANGE_FILE_SIZE_MAX);
     if (options &&
         !only_root_can_change(access(path, F_OK) == 0 ? path : CONFIG_DIRECTORY, setup->error))
         return buffer_introduce(setup->error, 0, "%s decides what root runs, but ", path);
-    return change_plan(
-        &setup->change, path,
-        options ? FORMATTED("# See \"serf help setup\" for these options.\nOPTIONS=%s\n", options)
-                : NULL,
-        S_IFREG | 0600, 0);
+    if (options &&
+        !buffer_printf(&text, "# See \"serf help setup\" for these options.\nOPTIONS=%s\n",
+                       options))
+        return buffer_refuse(setup->error, "the options are too long for %s", path);
+    return change_plan(&setup->change, path, options ? buffer_text(&text) : NULL, S_IFREG | 0600,
+                       0);
 }
 
 /* A second declaration would replace one of the two, and a second handler would deploy twice. */
@@ -61,6 +69,13 @@ static bool refuse_duplicates(struct setup *setup, const char *name, const char 
     return true;
 }
 
+static bool plan_drain(struct machine_change *change, bool wanted)
+{
+    if (!change_plan(change, DRAIN_ORDER_FILE, wanted ? DRAIN_ORDER : NULL, S_IFREG | 0644, 0))
+        return false;
+    return change_plan(change, SCOPE_ORDER_FILE, wanted ? SCOPE_ORDER : NULL, S_IFREG | 0644, 0);
+}
+
 bool declared_service_plan(struct setup *setup, const char *path, const char *name,
                            json_t *definition, const char *handler)
 {
@@ -68,10 +83,14 @@ bool declared_service_plan(struct setup *setup, const char *path, const char *na
     SCOPED(json_decrefp) json_t *settings = json_pack("{s:{s:o}}", "services", name, definition);
     if (handler)
         json_object_set_new(settings, "event_handlers", json_pack("[s++]", query, "=", handler));
-    return installed_agent_require(setup) && installed_agent_check(setup, path) &&
-           refuse_duplicates(setup, name, handler ? query : NULL) &&
-           installed_agent_plan(setup, path, settings) && installed_agent_check(setup, NULL) &&
-           change_plan(&setup->change, DRAIN_ORDER_FILE, DRAIN_ORDER, S_IFREG | 0644, 0);
+    if (!installed_agent_require(setup) || !installed_agent_check(setup, path) ||
+        !refuse_duplicates(setup, name, handler ? query : NULL))
+        return false;
+    if (!installed_agent_plan(setup, path, settings))
+        return false;
+    if (!installed_agent_check(setup, NULL))
+        return false;
+    return plan_drain(&setup->change, true);
 }
 
 static bool is_declared(const struct setup *setup, const char *name)
@@ -96,8 +115,9 @@ bool declared_service_load(struct setup *setup, const char *path, const char *na
 {
     bool changed = change_is_planned(&setup->change, path);
     bool was_healthy = eligible_for_work(instance_fitness(setup->self, name));
-    if (!change_start_unit(&setup->change, DRAIN_UNIT, false) ||
-        ((changed || !is_declared(setup, name)) && !reload_until(setup, name, true)))
+    if (!change_start_unit(&setup->change, DRAIN_UNIT, false))
+        return false;
+    if ((changed || !is_declared(setup, name)) && !reload_until(setup, name, true))
         return false;
     for (uint64_t deadline = loop_now() + FIRST_RESULT_NS; problem->size == 0;) {
         SCOPED(json_decrefp) json_t *report = local_services_fetch(setup->client, setup->error);
@@ -142,8 +162,11 @@ static bool remove_drained(struct setup *setup, const char *name)
         return false;
     for (uint64_t deadline = loop_now() + DRAIN_NS; change_pause(deadline);)
         continue;
-    return change_apply(change) && reload_until(setup, name, false) &&
-           change_run(change, end, NULL);
+    if (!change_apply(change))
+        return false;
+    if (!reload_until(setup, name, false))
+        return false;
+    return change_run(change, end, NULL);
 }
 
 bool declared_service_remove(struct setup *setup, const char *path, const char *name)
@@ -166,11 +189,13 @@ bool declared_service_remove(struct setup *setup, const char *path, const char *
                              "%s is not set up on this machine, so there is nothing to remove.\n",
                              name);
     bool is_running = system_succeeds("systemctl is-active serf.service");
-    if ((is_running && !installed_agent_require(setup)) ||
-        (is_last && !change_plan(change, DRAIN_ORDER_FILE, NULL, 0, 0)))
+    if ((is_running && !installed_agent_require(setup)) || (is_last && !plan_drain(change, false)))
         return false;
     buffer_printf(&setup->report, "%s has been removed from this machine.\n", name);
-    return (is_running && is_declared(setup, name) ? remove_drained(setup, name)
-                                                   : change_apply(change)) &&
-           (!is_last || change_disable_unit(change, DRAIN_UNIT));
+    bool is_published = is_running && is_declared(setup, name);
+    if (is_published && !remove_drained(setup, name))
+        return false;
+    if (!is_published && !change_apply(change))
+        return false;
+    return !is_last || change_disable_unit(change, DRAIN_UNIT);
 }

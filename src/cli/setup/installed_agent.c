@@ -3,10 +3,12 @@
 
 #include "files.h"
 #include "json_output.h"
-#include "words.h"
+#include "json_tree.h"
 
 #include <glob.h>
 #include <stdlib.h>
+
+#define STANDARD_INPUT "/dev/stdin"
 
 /* --- the installation --- */
 
@@ -69,21 +71,41 @@ bool installed_agent_create_user(struct setup *setup)
                NULL);
 }
 
+static bool run_steps(bool (*steps)(struct setup *setup), struct setup *setup)
+{
+    if (!change_begin(&setup->change, setup->options->print))
+        return false;
+    if (!inspect_installation(setup))
+        return false;
+    return steps(setup);
+}
+
 bool setup_perform(bool (*steps)(struct setup *setup), const struct setup_options *options,
                    struct buffer *error)
 {
     struct setup setup = {.options = options,
                           .change = {.error = error},
                           .error = error,
-                          .settings = {.maximum = SYSTEM_OUTPUT_SIZE_MAX},
                           .report = {.maximum = SYSTEM_OUTPUT_SIZE_MAX}};
-    bool good = change_finish(&setup.change, change_begin(&setup.change, options->print) &&
-                                                 inspect_installation(&setup) && steps(&setup));
+    bool good = run_steps(steps, &setup);
+    bool has_changed = change_has_effects(&setup.change);
+    good = change_finish(&setup.change, good);
+    if (good && !has_changed && !options->print)
+        printf("Nothing has changed.\n"); /* playbooks look for these words */
     if (good)
         put_lines(stdout, buffer_span(&setup.report));
+    if (!good && setup.is_open)
+        buffer_append_text(error, has_changed ? "\nWarning: the agent had neither a key nor a bind "
+                                                "address, so any machine could join "
+                                                "it. It now listens only on loopback."
+                                              : "\nWarning: the agent has neither a key nor a bind "
+                                                "address, so any machine can join it "
+                                                "while it runs. Until this command succeeds, keep "
+                                                "it stopped with \"sudo systemctl "
+                                                "disable --now serf\".");
     rpc_client_free(setup.client);
     member_list_fini(&setup.members);
-    buffer_fini(&setup.settings);
+    json_decref(setup.check);
     buffer_wipe(&setup.report);
     return good;
 }
@@ -98,53 +120,84 @@ static void append_file_option(struct buffer *command, const char *path)
     buffer_append_u8(command, '\'');
 }
 
-bool installed_agent_check(struct setup *setup, const char *omitted)
+/* Standard input takes the place of `path` in the order of the files. */
+static void append_file_options(const struct setup *setup, const char *path, struct buffer *command)
+{
+    glob_t files = {0};
+    size_t i = 0;
+    glob(CONFIG_DIRECTORY "/*.json", 0, NULL, &files);
+    for (; i < files.gl_pathc && strcmp(files.gl_pathv[i], path) < 0; i++)
+        if (!change_is_planned(&setup->change, files.gl_pathv[i]))
+            append_file_option(command, files.gl_pathv[i]);
+    append_file_option(command, STANDARD_INPUT);
+    for (; i < files.gl_pathc; i++)
+        if (!change_is_planned(&setup->change, files.gl_pathv[i]) &&
+            strcmp(files.gl_pathv[i], path) != 0)
+            append_file_option(command, files.gl_pathv[i]);
+    globfree(&files);
+}
+
+static void run_check(struct setup *setup, const char *path, struct span settings)
 {
     BUFFER(command, SYSTEM_OUTPUT_SIZE_MAX);
-    struct span planned = span_text("{}");
-    glob_t files = {0};
-    for (size_t i = 0; i < setup->change.file_count; i++) {
-        const struct planned_file *file = &setup->change.files[i];
-        if (file->has_copy && file->after.mode && span_ends_with(span_text(file->path), ".json") &&
-            !omitted)
-            planned = buffer_span(&file->after.contents);
-    }
+    BUFFER(output, SYSTEM_OUTPUT_SIZE_MAX);
     /* The check opens the agent's state files, which could be links to anything, or pipes. */
-    buffer_append_text(&command, "timeout -s KILL 60 ");
+    buffer_append_text(&command, "2>/dev/null timeout -s KILL 60 ");
     if (setup->has_user)
         buffer_printf(&command, "setpriv --reuid=%u --regid=%u --init-groups --no-new-privs ",
                       setup->uid, setup->gid);
-    buffer_printf(&command, "%s/bin/serf agent -check-config", setup->prefix);
-    glob(CONFIG_DIRECTORY "/*.json", 0, NULL, &files);
-    for (size_t i = 0; i < files.gl_pathc; i++)
-        if (!change_is_planned(&setup->change, files.gl_pathv[i]) &&
-            strcmp(files.gl_pathv[i], text_or_empty(omitted)) != 0)
-            append_file_option(&command, files.gl_pathv[i]);
-    globfree(&files);
-    append_file_option(&command, "/dev/stdin");
-    buffer_reset(&setup->settings);
-    if (system_capture(buffer_text(&command), planned, &setup->settings))
-        return true;
-    const char *reason = buffer_text(&setup->settings);
-    for (const char *next; (next = strstr(reason, "==> "));)
-        reason = next + strlen("==> ");
-    const char *origin = strstr(reason, "; from: services in /dev/stdin");
-    return buffer_refuse(setup->error, "the agent would reject its configuration: %.*s",
-                         (int)(origin ? (size_t)(origin - reason) : strlen(reason)), reason);
+    buffer_printf(&command, "%s/bin/serf agent -check-config -format=json", setup->prefix);
+    append_file_options(setup, path, &command);
+    system_capture(buffer_text(&command), settings, &output);
+    json_decref(setup->check);
+    setup->check = json_tree_parse(buffer_span(&output), NULL);
+}
+
+static bool refuse_configuration(struct setup *setup, const char *path)
+{
+    const char *reason = json_string_value(json_object_get(setup->check, "error"));
+    if (!reason)
+        return buffer_refuse(
+            setup->error,
+            "\"%s/bin/serf agent -check-config -format=json -config-dir=" CONFIG_DIRECTORY
+            "\" gave no result; make sure that serf.service runs this version of cserf",
+            setup->prefix);
+    const char *input = strstr(reason, STANDARD_INPUT);
+    buffer_append_text(setup->error, "the agent would reject its configuration: ");
+    if (!input)
+        return buffer_refuse(setup->error, "%s", reason);
+    return buffer_refuse(setup->error, "%.*sthe new %s%s", (int)(input - reason), reason, path,
+                         input + strlen(STANDARD_INPUT));
+}
+
+bool installed_agent_read(struct setup *setup, const char *omitted)
+{
+    run_check(setup, omitted, span_text("{}"));
+    return json_object_get(setup->check, "settings") || refuse_configuration(setup, omitted);
+}
+
+bool installed_agent_try(struct setup *setup, const char *path, struct span settings)
+{
+    run_check(setup, path, settings);
+    return json_is_true(json_object_get(setup->check, "valid")) ||
+           refuse_configuration(setup, path);
+}
+
+bool installed_agent_check(struct setup *setup, const char *omitted)
+{
+    for (size_t i = 0; i < setup->change.file_count && !omitted; i++) {
+        const struct planned_file *file = &setup->change.files[i];
+        if (file->has_copy && file->after.mode && span_ends_with(span_text(file->path), ".json"))
+            return installed_agent_try(setup, file->path, buffer_span(&file->after.contents));
+    }
+    return installed_agent_try(setup, text_or_empty(omitted), span_text("{}"));
 }
 
 json_t *installed_agent_setting(const struct setup *setup, const char *key, struct span *origin)
 {
-    json_error_t end;
-    for (struct span text = buffer_span(&setup->settings), line; take_line(&text, &line);) {
-        if (!span_equal_text(take_word(&line), key) || span_ends_with(line, " default"))
-            continue;
-        json_t *value = json_loadb((const char *)line.data, line.size,
-                                   JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK, &end);
-        *origin = span_trim(span_from(line, (size_t)end.position), " ");
-        return value;
-    }
-    return NULL;
+    const json_t *setting = json_object_get(json_object_get(setup->check, "settings"), key);
+    *origin = span_text(json_string_value(json_object_get(setting, "origin")));
+    return origin->size > 0 ? json_incref(json_object_get(setting, "value")) : NULL;
 }
 
 bool installed_agent_plan(struct setup *setup, const char *path, const json_t *settings)
@@ -181,14 +234,18 @@ bool installed_agent_refresh(struct setup *setup, struct buffer *error)
 bool installed_agent_require(struct setup *setup)
 {
     BUFFER(reason, CLI_ERROR_SIZE_MAX);
-    return installed_agent_refresh(setup, &reason) ||
-           buffer_refuse(
-               setup->error,
-               "run \"sudo serf setup cluster\" or \"sudo serf setup join\" first, or start the "
-               "agent if it is stopped.\n"
-               "An agent that you have configured yourself needs the rpc_addr " AGENT_ADDRESS
-               ", and no rpc_auth.\nThe connection failed with: %s",
-               buffer_text(&reason));
+    if (installed_agent_refresh(setup, &reason))
+        return true;
+    if (default_agent_is_set_up() && !system_succeeds("systemctl is-active serf.service"))
+        return buffer_refuse(
+            setup->error, "the agent is not running; start it with \"sudo systemctl start serf\"");
+    return buffer_refuse(
+        setup->error,
+        "run \"sudo serf setup cluster\" or \"sudo serf setup join\" first, or \"sudo "
+        "systemctl start serf\" if the agent is stopped.\n"
+        "An agent that you have configured yourself needs the rpc_addr " AGENT_ADDRESS
+        ", and no rpc_auth.\nThe connection failed with: %s",
+        buffer_text(&reason));
 }
 
 struct endpoint gossip_address(const struct rpc_member *member)

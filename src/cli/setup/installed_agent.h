@@ -3,16 +3,12 @@
 #ifndef CLI_INSTALLED_AGENT_H
 #define CLI_INSTALLED_AGENT_H
 
+#include "default_agent.h"
 #include "member_selection.h"
 #include "machine_change.h"
 #include "setup_options.h"
 
 #include <jansson.h>
-
-#define CONFIG_DIRECTORY "/etc/serf"
-#define STATE_DIRECTORY  "/var/lib/serf"
-/* Setup and its units avoid the default TCP port, where any local user could pose as the agent. */
-#define AGENT_ADDRESS "unix:" STATE_DIRECTORY "/rpc.sock"
 
 struct setup {
     const struct setup_options *options;
@@ -23,7 +19,8 @@ struct setup {
     bool has_user;
     uid_t uid;
     gid_t gid;
-    struct buffer settings;    /* what -check-config printed last */
+    json_t *check;             /* owned: the last report of -check-config */
+    bool is_open;              /* its configuration has neither a key nor an address to bind */
     struct rpc_client *client; /* the next three are set by installed_agent_refresh */
     struct member_list members;
     const struct rpc_member *self;
@@ -45,6 +42,11 @@ bool installed_agent_require(struct setup *setup);
 /* Has the agent validate its configuration without the planned files and `omitted`. If that is NULL,
  * it validates the configuration with the one planned file instead. */
 bool installed_agent_check(struct setup *setup, const char *omitted);
+
+/* The same with the text `settings` in place of the file `path`. */
+bool installed_agent_try(struct setup *setup, const char *path, struct span settings);
+/* Only reads the settings, without the planned files and `omitted`. They need not be valid. */
+bool installed_agent_read(struct setup *setup, const char *omitted);
 
 /* Returns a setting as of the last check, which the caller owns, or NULL if it has its default. Sets
  * `*origin` to where it comes from. */

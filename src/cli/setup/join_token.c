@@ -1,16 +1,15 @@
 /* Encodes, decodes and prompts for a join token. */
 #include "join_token.h"
 
+#include "base64.h"
+#include "saved_text.h"
+#include "secret_input.h"
 #include "words.h"
-
-#include <stdio.h>
-#include <termios.h>
-#include <unistd.h>
 
 #define FORMAT      "1-"
 #define HOW_TO_COPY "\"sudo serf setup token\" prints one on any member"
 
-enum { CHECKSUM_DIGITS = KEY_FINGERPRINT_SIZE - 1, INPUT_SIZE_MAX = 16384 };
+enum { CHECKSUM_DIGITS = KEY_FINGERPRINT_SIZE - 1 };
 
 bool join_token_set_key(struct join_token *token, struct span key)
 {
@@ -93,28 +92,41 @@ bool join_token_parse(const char *text, struct join_token *token, struct buffer 
                          "the token is truncated or damaged, so copy its whole line; " HOW_TO_COPY);
 }
 
+bool join_token_parse_key(struct span text, struct join_token *token)
+{
+    SECRET_BUFFER(key, JOIN_TOKEN_SIZE_MAX);
+    *token = (struct join_token){0};
+    return base64_read(secret_text(text), &key, IGNORED_ERROR) &&
+           join_token_set_key(token, buffer_span(&key));
+}
+
+static bool has_token(struct span text)
+{
+    return span_contains(text, JOIN_TOKEN_PREFIX);
+}
+
+static bool has_key_or_token(struct span text)
+{
+    return has_token(text) || join_token_parse_key(text, &(struct join_token){0});
+}
+
 bool join_token_read(struct join_token *token, struct buffer *error)
 {
-    struct termios original;
-    SECRET_BUFFER(text, INPUT_SIZE_MAX);
-    bool is_terminal = tcgetattr(STDIN_FILENO, &original) == 0;
-    if (is_terminal) {
-        struct termios silent = original;
-        silent.c_lflag &= ~(tcflag_t)ECHO;
-        tcsetattr(STDIN_FILENO, TCSANOW, &silent);
-        fputs("Paste the token, which will not be shown, and press Enter: ", stderr);
-    }
-    uint8_t c;
-    for (size_t count = 0; count < INPUT_SIZE_MAX && read(STDIN_FILENO, &c, 1) == 1; count++) {
-        struct span so_far = span_trim(buffer_span(&text), " \t\r\n");
-        if (c == '\n' && (is_terminal ? so_far.size > 0 : span_contains(so_far, JOIN_TOKEN_PREFIX)))
-            break;
-        if (c != '\0') /* which is all that UTF-16 adds to a token */
-            buffer_append_u8(&text, c);
-    }
-    if (is_terminal) { /* flushing keeps the rest of a paste away from the shell */
-        tcsetattr(STDIN_FILENO, TCSAFLUSH, &original);
-        fputc('\n', stderr);
-    }
+    SECRET_BUFFER(text, SECRET_INPUT_SIZE_MAX);
+    secret_input_read("token", has_token, &text);
+    if (join_token_parse_key(buffer_span(&text), token))
+        return buffer_refuse(error, "expected a token, but got a key, which names no member; add "
+                                    "-seeds=HOST,... to join with it");
     return join_token_parse(buffer_text(&text), token, error);
+}
+
+bool join_token_read_key(struct join_token *token, struct buffer *error)
+{
+    SECRET_BUFFER(text, SECRET_INPUT_SIZE_MAX);
+    secret_input_read("key or token", has_key_or_token, &text);
+    if (has_token(buffer_span(&text)))
+        return join_token_parse(buffer_text(&text), token, error);
+    return join_token_parse_key(buffer_span(&text), token) ||
+           buffer_refuse(error,
+                         "expected a key from \"serf keygen\", or a token, on standard input");
 }

@@ -39,8 +39,13 @@ void join_token_write(const struct join_token *token, struct buffer *out);
  * `error`, which never quotes the text. */
 bool join_token_parse(const char *text, struct join_token *token, struct buffer *error);
 
-/* The same for standard input, up to the end of the token's line. A terminal gets a prompt, and does
- * not echo. The caller must catch the signals that would leave it that way, without SA_RESTART. */
+/* The same for standard input (see secret_input.h), up to the end of the token's line. */
 bool join_token_read(struct join_token *token, struct buffer *error);
+
+/* Makes a token without seeds from a key in base64. Returns false if `text` is anything else. */
+bool join_token_parse_key(struct span text, struct join_token *token);
+
+/* Like join_token_read, but accepts such a key too. */
+bool join_token_read_key(struct join_token *token, struct buffer *error);
 
 #endif

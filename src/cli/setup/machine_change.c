@@ -1,6 +1,7 @@
 /* Plans, applies and undoes changes to files and systemd units (see machine_change.h). */
 #include "machine_change.h"
 
+#include "default_agent.h"
 #include "files.h"
 #include "loop.h"
 #include "stop_signals.h"
@@ -14,7 +15,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define COPY_OF(path) FORMATTED("/var/lib/serf-setup%s", path)
+#define COPY_OF(path) FORMATTED(SETUP_COPIES "%s", path)
 #define LOCK_FILE     "/run/serf-setup.lock"
 
 /* --- files --- */
@@ -104,6 +105,22 @@ bool change_has_copy(const char *path)
     return lstat(COPY_OF(path), &(struct stat){0}) == 0;
 }
 
+bool change_is_users_file(const char *path)
+{
+    SCOPED(file_state_fini) struct file_state current = {0}, copy = {0};
+    return file_state_read(path, &current, IGNORED_ERROR) && current.mode &&
+           file_state_read(COPY_OF(path), &copy, IGNORED_ERROR) &&
+           !has_contents(&current, copy.mode, buffer_span(&copy.contents));
+}
+
+bool change_has_effects(const struct machine_change *change)
+{
+    for (size_t i = 0; i < change->file_count; i++)
+        if (change->files[i].is_applied)
+            return true;
+    return change->undo_commands.count > 0;
+}
+
 bool change_is_planned(const struct machine_change *change, const char *path)
 {
     return index_of(change, path) < change->file_count;
@@ -120,6 +137,19 @@ bool change_plan_unrecorded(struct machine_change *change, const char *path, con
     if (!file->path || !buffer_append_span(&file->after.contents, span_text(text)))
         return buffer_refuse(change->error, "out of memory");
     return file_state_read(path, &file->before, change->error);
+}
+
+/* It is recorded as a file that this change has already removed. */
+bool change_plan_fallback(struct machine_change *change, const char *path, const char *text)
+{
+    if (!change_plan_unrecorded(change, path, NULL, 0, 0, 0))
+        return false;
+    struct planned_file *file = &change->files[change->file_count - 1];
+    file->is_applied = true;
+    if (file->before.mode)
+        return buffer_refuse(change->error, "%s is in the way; give it another name", path);
+    file->before.mode = S_IFREG | 0644;
+    return buffer_append_text(&file->before.contents, text);
 }
 
 bool change_plan(struct machine_change *change, const char *path, const char *text, mode_t mode,
@@ -269,17 +299,15 @@ bool change_pause(uint64_t deadline)
 static void undo(struct machine_change *change)
 {
     BUFFER(problems, SYSTEM_OUTPUT_SIZE_MAX);
-    bool has_changed = change->undo_commands.count > 0;
+    if (!change_has_effects(change))
+        return;
     for (int removing = 0; removing <= 1; removing++) /* as in change_apply */
         for (size_t i = change->file_count; i-- > 0;) {
             struct planned_file *file = &change->files[i];
-            has_changed |= file->is_applied;
             if (file->is_applied && (file->before.mode == 0) == removing &&
                 !file_state_write(file->path, &file->before, &problems))
                 buffer_append_u8(&problems, '\n');
         }
-    if (!has_changed)
-        return;
     system_succeeds("systemctl daemon-reload");
     for (size_t i = change->undo_commands.count; i-- > 0;)
         if (!system_run(change->undo_commands.values[i], &problems))

@@ -18,7 +18,7 @@
 
 #include <sys/stat.h>
 
-enum { CHANGE_FILES_MAX = 8, CHANGE_FILE_SIZE_MAX = 1024 * 1024 };
+enum { CHANGE_FILES_MAX = 12, CHANGE_FILE_SIZE_MAX = 1024 * 1024 };
 
 struct file_state {
     mode_t mode; /* with the file's type; 0 if there is no file */
@@ -58,6 +58,14 @@ bool change_plan(struct machine_change *change, const char *path, const char *te
 bool change_plan_unrecorded(struct machine_change *change, const char *path, const char *text,
                             mode_t mode, uid_t owner, gid_t group);
 
+/* Plans a file of root's that is written only if the change is undone. */
+bool change_plan_fallback(struct machine_change *change, const char *path, const char *text);
+
+/* Returns whether a file has been written or removed, or a command has run that can be undone. */
+bool change_has_effects(const struct machine_change *change);
+
+/* Returns whether the file exists, and differs from its copy or has none. */
+bool change_is_users_file(const char *path);
 bool change_has_copy(const char *path);
 bool change_is_planned(const struct machine_change *change, const char *path);
 

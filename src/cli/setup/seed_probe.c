@@ -4,7 +4,7 @@
 #include "loop.h"
 #include "message.h"
 #include "rpc_dial.h"
-#include "socket_address.h"
+#include "sockets.h"
 #include "stream.h"
 
 #include <errno.h>
@@ -23,6 +23,8 @@ static int dial(const struct endpoint *seed, int type, struct buffer *error)
     int family = seed->address_size == 4 ? AF_INET : AF_INET6;
     int peer = socket(family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     socklen_t size = socket_address_make(&address, family, seed);
+    if (peer >= 0 && type == SOCK_STREAM)
+        tcp_limit_segments(peer);
     int problem = peer >= 0 && connect(peer, &address.any, size) == 0 ? 0 : errno;
     if (problem == EINPROGRESS &&
         (problem = rpc_wait_for(peer, POLLOUT, loop_now() + TIMEOUT_NS)) == 0)
@@ -45,7 +47,9 @@ static int dial(const struct endpoint *seed, int type, struct buffer *error)
     return -1;
 }
 
-static bool exchange_state(int peer, struct wire_codec *codec, struct stream_reader *reply)
+/* Returns STREAM_MORE if the connection ends or times out before the reply is complete. */
+static enum stream_progress exchange_state(int peer, struct wire_codec *codec,
+                                           struct stream_reader *reply)
 {
     BUFFER(message, REQUEST_SIZE_MAX);
     BUFFER(sealed, REQUEST_SIZE_MAX);
@@ -53,41 +57,46 @@ static bool exchange_state(int peer, struct wire_codec *codec, struct stream_rea
                   &(struct push_pull_header){0});
     if (!stream_seal(codec, NULL, buffer_span(&message), &sealed) ||
         send(peer, sealed.data, sealed.size, MSG_NOSIGNAL) < 0)
-        return false;
+        return STREAM_MORE;
     enum stream_progress progress = STREAM_MORE;
     uint64_t deadline = loop_now() + TIMEOUT_NS;
     while (progress == STREAM_MORE && rpc_wait_for(peer, POLLIN, deadline) == 0) {
         uint8_t bytes[4096];
         ssize_t size = read(peer, bytes, sizeof bytes);
-        progress =
-            size > 0 ? stream_reader_feed(reply, span_make(bytes, (size_t)size)) : STREAM_FAILED;
+        if (size <= 0)
+            break;
+        progress = stream_reader_feed(reply, span_make(bytes, (size_t)size));
     }
-    return progress == STREAM_COMPLETE;
+    return progress;
 }
 
-static bool probe_tcp(const struct endpoint *seed, struct wire_codec *codec, const char *name,
-                      struct endpoint *holder, struct buffer *error)
+static enum seed_answer probe_tcp(const struct endpoint *seed, struct wire_codec *codec,
+                                  const char *name, struct endpoint *holder, struct buffer *error)
 {
     int peer = dial(seed, SOCK_STREAM, error);
     if (peer < 0)
-        return false;
+        return SEED_SILENT;
     SCOPED(stream_reader_fini) struct stream_reader reply;
     struct push_pull_reader state;
     stream_reader_init(&reply, codec, false, DECOMPRESSED_MAX);
-    bool answered = exchange_state(peer, codec, &reply);
+    enum stream_progress progress = exchange_state(peer, codec, &reply);
     close(peer);
-    if (reply.problem.error == STREAM_DECRYPT_FAILED)
-        return buffer_refuse(error,
-                             "wrong key; the cluster's key has been rotated, or that is another "
-                             "cluster. Run \"sudo serf setup token\" on a member");
-    if (!answered || !push_pull_open(&state, stream_reader_message(&reply)))
-        return buffer_refuse(error,
-                             "the port is open, but what listens there does not answer as a member "
-                             "of an encrypted cluster without a label");
+    if (reply.problem.error == STREAM_DECRYPT_FAILED) {
+        buffer_append_text(error,
+                           "wrong key; the cluster's key has been rotated, or that is another "
+                           "cluster. Run \"sudo serf setup token\" on a member");
+        return SEED_REFUSES;
+    }
+    if (progress != STREAM_COMPLETE || !push_pull_open(&state, stream_reader_message(&reply))) {
+        buffer_append_text(error,
+                           "the port is open, but what listens there does not answer as a member "
+                           "of an encrypted cluster without a label");
+        return progress == STREAM_MORE ? SEED_SILENT : SEED_REFUSES;
+    }
     for (struct push_node_state member; push_pull_next(&state, &member);)
         if (span_equal_text(member.name, name) && member.state <= NODE_SUSPECT)
             endpoint_from_bytes(holder, member.address, member.port);
-    return true;
+    return SEED_TCP_ONLY;
 }
 
 static bool probe_udp(const struct endpoint *seed, struct wire_codec *codec, struct buffer *error)
@@ -110,22 +119,28 @@ static bool probe_udp(const struct endpoint *seed, struct wire_codec *codec, str
                                             "port for both in the firewall");
 }
 
-bool seed_probe(const struct endpoint *seed, struct span key, const char *name,
-                struct endpoint *holder, struct buffer *error)
+enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const char *name,
+                            struct endpoint *holder, struct buffer *error)
 {
     uint8_t entropy[RANDOM_SEED_SIZE];
     struct random random;
     struct wire_codec codec;
     *holder = (struct endpoint){0};
-    if (getrandom(entropy, sizeof entropy, 0) != sizeof entropy)
-        return buffer_refuse(error, "getrandom: %s", strerror(errno));
+    if (getrandom(entropy, sizeof entropy, 0) != sizeof entropy) {
+        buffer_printf(error, "getrandom: %s", strerror(errno));
+        return SEED_SILENT;
+    }
     random_init(&random, entropy);
     wire_codec_init(&codec, &random);
     codec.keyring = keyring_new();
-    bool good = codec.keyring && keyring_add(codec.keyring, key) == KEYRING_OK
-                    ? probe_tcp(seed, &codec, name, holder, error) && probe_udp(seed, &codec, error)
-                    : buffer_refuse(error, "out of memory");
+    enum seed_answer answer = SEED_SILENT;
+    if (codec.keyring && keyring_add(codec.keyring, key) == KEYRING_OK)
+        answer = probe_tcp(seed, &codec, name, holder, error);
+    else
+        buffer_append_text(error, "out of memory");
+    if (answer == SEED_TCP_ONLY && probe_udp(seed, &codec, error))
+        answer = SEED_ACCEPTS;
     keyring_free(codec.keyring);
     wire_codec_fini(&codec);
-    return good;
+    return answer;
 }

@@ -9,10 +9,16 @@
 #include "buffer.h"
 #include "endpoint.h"
 
-/* Returns whether `seed` answers over TCP and UDP with this key, or false with the reason in `error`.
- * Sets `*holder` to the address of the live member called `name`, or zeroes it. It blocks for up to
- * about ten seconds. */
-bool seed_probe(const struct endpoint *seed, struct span key, const char *name,
-                struct endpoint *holder, struct buffer *error);
+enum seed_answer {
+    SEED_SILENT,   /* nothing has answered, so there may be no agent yet */
+    SEED_REFUSES,  /* the answer was not that of a member with this key */
+    SEED_TCP_ONLY, /* it accepts the key, but does not answer over UDP */
+    SEED_ACCEPTS,
+};
+
+/* Unless the result is SEED_ACCEPTS, appends the reason to `error`. Sets `*holder` to the address of the
+ * live member called `name`, or zeroes it. It blocks for up to about ten seconds. */
+enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const char *name,
+                            struct endpoint *holder, struct buffer *error);
 
 #endif

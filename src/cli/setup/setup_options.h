@@ -4,11 +4,12 @@
 
 #include "proxy_template.h"
 
-/* Every value has been validated, except for `bind` and `check`. What was not given is NULL or 0. */
+/* Every value has been validated, except for `bind`, `seeds` and `check`. What was not given is NULL or 0. */
 struct setup_options {
     const char *name;     /* of the service, in lower case */
     const char *argument; /* the second one: a check, or a version */
     const char *bind;
+    const char *seeds;
     const char *script; /* an absolute path that needs no quoting */
     int64_t port;
     int64_t timeout, wait; /* nanoseconds; these two have defaults */
@@ -22,9 +23,10 @@ struct setup_options {
 typedef bool setup_subcommand(const struct setup_options *options, struct buffer *error);
 
 /* These are for people. */
-setup_subcommand setup_cluster, setup_join, setup_token; /* setup_cluster.c */
-setup_subcommand setup_service;                          /* setup_service.c */
-setup_subcommand setup_proxy;                            /* setup_proxy.c */
+setup_subcommand setup_cluster, setup_token; /* setup_cluster.c */
+setup_subcommand setup_join;                 /* setup_join.c */
+setup_subcommand setup_service;              /* setup_service.c */
+setup_subcommand setup_proxy;                /* setup_proxy.c */
 
 /* The agent and the shipped units run these. The files that setup has written refer to handle-deploy
  * and check-proxy, so later releases must keep them. */
