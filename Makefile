@@ -2,7 +2,7 @@
 # target is a few short commands. `make help` prints the "##" comments under the "##@" headings.
 .DEFAULT_GOAL := build
 .PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart dist \
-    format lint test-packaging test-asan test-all release-check bench fuzz soak sim-search bed-search mutate proof screenshot
+    format lint test-packaging test-machines test-asan test-all release-check bench fuzz soak sim-search bed-search mutate proof screenshot
 
 # On Debian and Ubuntu, the system's programs come first, because another Python in the PATH would lack the modules.
 debian_bin := $(shell grep -qsx -e ID=debian -e ID=ubuntu /etc/os-release && command -v apt-get >/dev/null && echo /usr/bin)
@@ -129,6 +129,10 @@ test-packaging: ## test the static release, `make install`, the manifests, the c
 	@tools/unpack-serf
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests packaging
+
+test-machines: ## boot the README's three machines, and deploy to them under requests; needs root
+	@tools/install-packages build cluster package machine
+	@$(PYTHON) tools/run-tests machines
 
 test-asan: ## the unit tests and real agents under the address, undefined behavior and thread sanitizers
 	@tools/install-packages $(test_packages)

@@ -5,15 +5,17 @@ import os
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from agents import REPOSITORY, wait_until
-from debian_packages import package
+from debian_packages import package, packages
 from namespace import NEEDS_ROOT, can_switch_user
 
 TAR = REPOSITORY / "build/debian-machine.tar"
+SERVER_TAR = REPOSITORY / "build/debian-server.tar"
 BRIDGE = "machines"
 USER = "admin"
 TIMEOUT_S = 300
@@ -44,7 +46,7 @@ class Machine:
     def __init__(self, name, address, root):
         self.name, self.address, self.root = name, address, root
         self.log = root.with_suffix(".console")
-        self.process = self.init = None
+        self.process = self.init = self.boot_condition = None
         # The host need not run systemd, so nothing else gives each machine a cgroup of its own.
         self.cgroups = [parent / f"cserf-test-{os.getpid()}-{name}" for parent in own_cgroups()]
 
@@ -56,16 +58,22 @@ class Machine:
         self.write("/etc/hostname", f"{self.name}\n")
         self.write("/etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 {self.name}\n")
         self.write("/etc/resolv.conf", "")
-        self.write("/etc/systemd/network/host0.network",
-                   f"[Match]\nName=host0\n[Network]\nAddress={self.address}/24\nLinkLocalAddressing=no\n")
+        self.write("/etc/dpkg/dpkg.cfg.d/no-sync", "force-unsafe-io\n")
+        self.set_network(f"Address={self.address}/24")
         (self.root / "etc/systemd/network/80-container-host0.network").symlink_to("/dev/null")
         must("systemctl", f"--root={self.root}", "enable", "systemd-networkd")
+
+    def set_network(self, *lines):
+        """Sets the lines of systemd-networkd's [Network] section for the next boot."""
+        self.write("/etc/systemd/network/host0.network",
+                   "\n".join(["[Match]", "Name=host0", "[Network]", "LinkLocalAddressing=no", *lines, ""]))
 
     def _enter_cgroups(self):
         for cgroup in self.cgroups:
             (cgroup / "cgroup.procs").write_text(str(os.getpid()), "ascii")
 
-    def boot(self):
+    def boot(self, until="systemctl is-system-running | grep -Ex 'running|degraded'"):
+        self.boot_condition = until
         for cgroup in self.cgroups:
             cgroup.mkdir()
         with open(self.log, "ab") as log:
@@ -86,7 +94,7 @@ class Machine:
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                 if Path(f"/proc/{child}/comm").read_text("ascii") == "systemd\n":
                     self.init = child
-                    return self.run("systemctl is-system-running").stdout.strip() in ("running", "degraded")
+                    return self.run(self.boot_condition).returncode == 0
         return False
 
     def power_off(self, graceful=True):
@@ -129,25 +137,47 @@ class Machine:
         return self.run("sudo journalctl --no-pager --output=cat --unit='serf*' | grep -v ' HTTP/1' | tail -n 100").stdout
 
 
-@contextlib.contextmanager
-def booted(addresses, directory):
-    """Yields a running machine for each of {name: address in 10.0.0.0/24}, with the package in its user's home directory.
-    Skips the test where that is impossible, and removes `directory` afterward."""
-    deb = package("cserf")
+def on_each(machines, function):
+    """Runs the calls in parallel. None may boot a machine, which would end with its thread."""
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(function, machines))
+
+
+def obstacle(tar=TAR):
+    """Returns why no machine can boot here, or None."""
+    if not packages():
+        return "dist/ has no packages: make deb"
     if not can_switch_user():
-        pytest.skip(NEEDS_ROOT)
-    if not shutil.which("systemd-nspawn") or not TAR.exists():
-        pytest.skip("there is no machine to boot: tools/install-packages package-test; tools/debian-root")
+        return NEEDS_ROOT
+    if not shutil.which("systemd-nspawn") or not tar.exists():
+        return "there is no machine to boot: tools/install-packages package-test; tools/debian-root"
     if not all(os.access(cgroup, os.W_OK) for cgroup in own_cgroups()):
-        pytest.skip("systemd cannot boot here, because cgroups are read-only")
+        return "systemd cannot boot here, because cgroups are read-only"
+    return None
+
+
+@contextlib.contextmanager
+def installed(addresses, directory, tar=TAR):
+    """Yields a machine that is still off for each of {name: address}, with the package in its user's home directory. The
+    addresses share a /24, in which the test has .254. Skips the test where that is impossible, and removes `directory`."""
+    if reason := obstacle(tar):
+        pytest.skip(reason)
     machines = [Machine(name, address, directory / name) for name, address in addresses.items()]
-    create_bridge("10.0.0.254/24")
+    create_bridge(machines[0].address.rpartition(".")[0] + ".254/24")
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(must, "ip", "link", "delete", BRIDGE)
         cleanup.callback(shutil.rmtree, directory)
         for machine in machines:
             cleanup.callback(machine.power_off, graceful=False)
-            machine.install(TAR)
-            shutil.copy(deb, Path(machine.root, "home", USER))
+            machine.install(tar)
+            shutil.copy(package("cserf"), Path(machine.root, "home", USER))
+        yield machines
+
+
+@contextlib.contextmanager
+def booted(addresses, directory, tar=TAR):
+    """The same with running machines."""
+    with installed(addresses, directory, tar) as machines:
+        for machine in machines:
             machine.boot()
         yield machines

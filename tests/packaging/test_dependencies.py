@@ -39,7 +39,7 @@ def packages_of(target):
 def test_ci_runs_the_readmes_commands_first_and_stops_at_a_failed_target(programs, tmp_path, failing):
     programs("make", f'echo "$1" >>{tmp_path}/targets; [ "$1" != {failing} ]')
     done = subprocess.run([ROOT / ".ci/run"], capture_output=True, check=False, env={"PATH": programs.path})
-    targets = ["check", "test", "lint", "test-packaging", "test-asan", "fuzz"]
+    targets = ["check", "test", "lint", "test-packaging", "test-machines", "test-asan", "fuzz"]
     expected = targets if failing == "none" else targets[:targets.index(failing) + 1]
     assert (tmp_path / "targets").read_text("utf-8").split() == expected
     assert (done.returncode == 0) == (failing == "none")

@@ -2,33 +2,21 @@
 has to form again. Each test starts with the package freshly installed."""
 
 import contextlib
-import json
 import os
 import pty
 import re
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from agents import REPOSITORY, timeout_after
-from machine import booted
+from machine import booted, on_each
 from manual import code_block
-from walkthrough import ADDRESSES, EXAMPLES, Site, passage
+from setup_steps import (KEYRING, SERVICE, UNITS, block, form_cluster, fresh_site, refusal, set_up, start_application,
+                         unchanged)
+from walkthrough import ADDRESSES, EXAMPLES, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
-
-SERVICE = "service -deploy=/srv/web/release web http://127.0.0.1:8000/"
-KEYRING = "/var/lib/serf/keyring.json"
-FILES = f"""sudo find /etc/serf /etc/systemd/system /var/lib/serf-* {KEYRING} ! -type d -printf '%p %u:%g %m %l ' \\
-    -exec cksum {{}} ';' 2>/dev/null | sort"""
-UNITS = "systemctl list-units --state=active,activating --plain --no-legend 'serf*' | awk '{print $1}'"
-STARTS = "sudo journalctl --sync; sudo journalctl --output=cat _PID=1 | grep -E '^(Start|Stop|Reload).*serf'"
-
-
-def on_each(machines, function):
-    with ThreadPoolExecutor() as pool:
-        return list(pool.map(function, machines))
 
 
 @pytest.fixture(scope="module")
@@ -41,54 +29,7 @@ def machines(tmp_path_factory, private_network):
 
 @pytest.fixture
 def site(machines):
-    for machine in machines:
-        if not machine.init:
-            machine.boot()  # not in a thread, with which the machine would end
-
-    def reset(machine):
-        machine.must("""sudo sh -ec 'dpkg --purge cserf; rm -rf /etc/serf /srv/* /etc/systemd/system/serf*; nft flush ruleset
-            systemctl stop "app*"; systemctl reset-failed; apt install -y ./cserf_*.deb
-            install -D /bin/echo /srv/web/release; echo v1 >/srv/web/index.html'""")
-    on_each(machines, reset)
-    return Site(machines)
-
-
-def set_up(machine, arguments, token=""):
-    return machine.must(f"sudo serf setup {arguments}", token)
-
-
-def token_in(printed):
-    return re.search(r"serf-token-\S+", printed)[0]
-
-
-def form_cluster(first, *others):
-    token = token_in(set_up(first, "cluster"))
-    on_each(others, lambda machine: set_up(machine, "join", token))
-    return token
-
-
-def start_application(machine, listen="8000"):
-    machine.must(f"sudo systemd-run --unit=app{listen[-4:]} busybox httpd -f -p {listen} -h /srv/web")
-    machine.wait(f"curl -f http://127.0.0.1:{listen[-4:]}/")
-
-
-@contextlib.contextmanager
-def unchanged(machine, restarts=False):
-    script = f"{FILES}; {UNITS}; {'' if restarts else STARTS}"
-    before = machine.must(script)
-    yield
-    assert machine.must(script) == before
-
-
-def refusal(machine, arguments, token="", undone=False):
-    with unchanged(machine, restarts=undone):
-        done = machine.run(f"sudo serf setup {arguments}", token)
-        assert done.returncode == 1 and ("All changes have been undone" in done.stderr) == undone, done
-    return done.stderr
-
-
-def block(machine, rule):
-    machine.must(f"sudo nft 'flush ruleset; table inet test {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'")
+    return fresh_site(machines)
 
 
 def test_a_join_that_cannot_work_says_why_and_changes_neither_machine(site):
@@ -171,6 +112,8 @@ def test_repeating_a_command_changes_and_restarts_nothing(site):
         printed = [set_up(site.lb, command) for command in ("cluster", SERVICE, "proxy web", "service -remove other")]
         printed += [set_up(site.webs[0], command, token) for command in ("join", "cluster")]
     assert not re.search("Wrote|Removed|Enabled", "".join(printed))
+    assert all("Nothing has changed" in each for each in printed)
+    assert "Nothing has changed" not in set_up(site.lb, "service other 1")
 
 
 def test_files_of_the_user_are_never_replaced(site):
@@ -242,18 +185,6 @@ def test_a_proxy_that_cannot_move_returns_to_its_address(site):
     site.lb.wait("curl -f http://10.0.0.1:8080/")
     assert "did not start" in refusal(site.lb, "proxy -listen=8080 web", undone=True)
     site.lb.must("curl -f http://127.0.0.1:8080/")
-
-
-def test_the_customized_template_of_the_manual_runs_with_the_haproxy_service_of_debian(site):
-    form_cluster(site.lb)
-    start_application(site.lb)
-    set_up(site.lb, SERVICE)
-    site.lb.must("cp /etc/haproxy/haproxy.cfg .")
-    site.type(site.lb, code_block("haproxy.md", "-print web"))
-    site.lb.write("/etc/systemd/system/serf-render.service", code_block("haproxy.md", "ExecStart"))
-    site.lb.must("sudo systemctl enable --now serf-render")
-    site.lb.wait("curl -f http://10.0.0.1/")
-    site.lb.must("sudo sh -ec 'systemctl disable --now serf-render; cp haproxy.cfg /etc/haproxy; systemctl restart haproxy'")
 
 
 def test_a_step_that_fails_or_is_interrupted_leaves_the_previous_setup(site):
@@ -372,25 +303,10 @@ def test_every_member_notices_a_proxy_that_is_down_or_no_longer_updated(site):
         web.wait("sudo serf status -check", timeout_after(80))
 
 
-def test_the_files_in_the_manual_work_and_are_those_that_setup_writes(site):
-    machine = site.lb
-    start_application(machine)
-    machine.must(f"sudo install -o _cserf -m 600 /dev/stdin {KEYRING}", json.dumps(machine.must("serf keygen").split()))
-    site.follow(passage("setup.md", "For a member"), [machine])
-    set_up(site.webs[0], "join", set_up(machine, "token"))
-    text = passage("setup.md", "For a service") + passage("setup.md", "For a proxy")
-    site.follow(text, [machine])
-    machine.must("sudo serf wait -service=web && sudo serf deploy -min-healthy=0 -settle=1s web v2")
-    machine.wait("curl -f http://10.0.0.1/ && sudo serf status -check && systemctl is-active serf-drain")
-
-    def contents(machine, path):
-        return (json.loads if path.endswith(".json") else str)(machine.must(f"sudo cat {path}"))
-    shown = {path: contents(machine, path) for path in re.findall(r"`(/\S+)`:\n", text)}
-    machine.must(f"sudo systemctl stop serf-proxy@web && sudo rm {' '.join(shown)}")
-    written = re.findall(r"Wrote (\S+)", set_up(machine, SERVICE) + set_up(machine, "proxy web"))
-    assert {path: contents(machine, path) for path in written} == shown
-    by_hand, by_setup = (contents(each, "/etc/serf/cluster.json") | {"bind": 0, "retry_join": 0} for each in site.machines[:2])
-    assert by_hand == by_setup
+def test_the_manual_lists_every_file_that_setup_writes(site):
+    printed = "".join(set_up(site.lb, command) for command in ("cluster", SERVICE, "proxy web"))
+    written = {path.replace("web", "NAME") for path in re.findall(r"(?:Wrote|Linked) (\S+)", printed)}
+    assert len(written) > 8 and written <= set(re.findall(r"`(/\S+)`", passage("setup.md", "The files")))
 
 
 def test_the_example_for_podman_replaces_a_container_that_outlives_the_script(site):

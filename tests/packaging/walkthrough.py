@@ -10,6 +10,8 @@ from agents import REPOSITORY, wait_until
 from steady_requests import HttpClient, SteadyRequests
 
 ADDRESSES = {"lb-1": "10.0.0.1", "web-1": "10.0.0.2", "web-2": "10.0.0.3"}
+# The agent treats this range, which is reserved for documentation, like any public one: it never chooses it by itself.
+PUBLIC_ADDRESSES = {name: address.replace("10.0.0.", "203.0.113.") for name, address in ADDRESSES.items()}
 EXAMPLES = "/usr/share/doc/cserf/examples/release-scripts"
 
 
@@ -63,7 +65,7 @@ class Site:
         def serving():
             config = self.lb.run("cat /var/lib/serf-proxy/web.cfg").stdout
             servers = [web.name for web in self.webs if re.search(rf"(?m)^ +server .*{web.address}:8000(?!.*backup)", config)]
-            return servers == list(names) and self.lb.run("curl -f http://10.0.0.1/").returncode == 0, config
+            return servers == list(names) and self.lb.run(f"curl -f http://{self.lb.address}/").returncode == 0, config
         wait_until(serving, f"HAProxy has the servers {names}")
 
     def wait_healthy(self):
@@ -73,9 +75,9 @@ class Site:
 
 
 @contextlib.contextmanager
-def no_request_fails():
+def no_request_fails(proxy=ADDRESSES["lb-1"]):
     """Sends GETs and POSTs to the proxy, on new and kept connections."""
-    with contextlib.closing(HttpClient(ADDRESSES["lb-1"], 80)) as client, SteadyRequests(client, 20) as requests:
+    with contextlib.closing(HttpClient(proxy, 80)) as client, SteadyRequests(client, 20) as requests:
         yield requests
         before = len(requests.results)
         wait_until(lambda: len(requests.results) > before + 10, "further requests are answered")

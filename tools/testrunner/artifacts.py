@@ -49,6 +49,13 @@ def packages() -> Tally:
     return tally
 
 
+def machines() -> Tally:
+    """Builds what the README's machines need. `make test` has run the unit tests. Nothing is ever skipped here."""
+    if os.geteuid() != 0:
+        return Tally().fail("machines", "machines", "booting a machine needs root; run: sudo make test-machines")
+    return make("machines", ["sh", "-c", "DEB_BUILD_OPTIONS=nocheck tools/build-deb && tools/debian-root server || exit 1"])
+
+
 def images() -> Tally:
     other = "amd64" if platform.machine() == "aarch64" else "arm64"
     command = ["sh", "-c", f"tools/build-image && tools/build-image {other} && tools/build-tutorial-image && "

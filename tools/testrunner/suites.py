@@ -28,9 +28,10 @@ RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 45 * 60  # Under the sanitizers, a file of simulations shares the CPU with other jobs for most of the run.
 PART_S = 75  # A file that takes longer is split into shards of about this length.
 # The stage of each directory under tests/ that is not part of `make test`.
-STAGE_OF_DIRECTORY = {"lint": "lint", "manifests": "packaging", "packaging": "packaging", "tools": "packaging"}
+STAGE_OF_DIRECTORY = {"lint": "lint", "machines": "machines", "manifests": "packaging", "packaging": "packaging",
+                      "tools": "packaging"}
 # These directories hardly run the agent, or compare its timings with Serf's, which sanitizers would skew.
-UNSANITIZED_DIRECTORIES = ("lint", "manifests", "packaging", "situations")
+UNSANITIZED_DIRECTORIES = ("lint", "machines", "manifests", "packaging", "situations")
 
 
 def files(tree: str = ROOT) -> list[str]:
