@@ -1,4 +1,5 @@
 http_sources = files(
+  'check_url.c',
   'http_call.c',
   'http_request.c',
   'http_response.c',

@@ -2,7 +2,6 @@ checks_sources = files(
   'check_result.c',
   'check_spec.c',
   'check_trial.c',
-  'check_url.c',
   'command_check.c',
   'listener_audit.c',
   'network_check.c',

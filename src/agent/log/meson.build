@@ -3,7 +3,6 @@ log_sources = files(
   'log_format.c',
   'log_output.c',
   'log_ring.c',
-  'log_redact.c',
   'system_log.c',
 )
 log_includes = include_directories('.')

@@ -1,7 +1,7 @@
 /* Parses the URL of a health check, "tcp://HOST:PORT" or "http[s]://[USER:PASSWORD@]HOST[:PORT]
  * [/PATH][?QUERY]", the way curl does. */
-#ifndef CHECKS_CHECK_URL_H
-#define CHECKS_CHECK_URL_H
+#ifndef HTTP_CHECK_URL_H
+#define HTTP_CHECK_URL_H
 
 #include "buffer.h"
 #include "resolver.h"

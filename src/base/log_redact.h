@@ -3,8 +3,8 @@
  * Many messages quote a setting, such as the command of a failed event handler, and such a command
  * often contains a URL like postgres://user:password@db/app. Redacting in the log itself covers
  * every message, including those that are added later. */
-#ifndef AGENT_LOG_REDACT_H
-#define AGENT_LOG_REDACT_H
+#ifndef BASE_LOG_REDACT_H
+#define BASE_LOG_REDACT_H
 
 #include "buffer.h"
 
