@@ -20,6 +20,7 @@
 #include "readiness.h"
 #include "restart_check.h"
 #include "rpc_message.h"
+#include "script_drains.h"
 #include "signals.h"
 #include "systemd.h"
 
@@ -53,6 +54,7 @@ struct agent {
     struct mdns *mdns;
     struct checks *checks;
     struct listener_audit listener_audit;
+    struct script_drains script_drains;
     struct maintenance maintenance;
     struct deployed_versions versions;
     struct service_turns *turns; /* a list */

@@ -77,7 +77,11 @@ bool agent_load_services(struct agent *agent, struct buffer *error)
     agent->tags.checks = agent->checks;
     agent->tags.maintenance = &agent->maintenance;
     agent->tags.versions = &agent->versions;
-    return agent->checks && maintenance_init(&agent->maintenance, &config, &agent->config, error);
+    if (!agent->checks || !maintenance_init(&agent->maintenance, &config, &agent->config, error))
+        return false;
+    return script_drains_init(&agent->script_drains, agent->loop, &agent->maintenance,
+                              &agent->checks) ||
+           buffer_refuse(error, "out of memory");
 }
 
 /* --- `serf maint` --- */
@@ -132,10 +136,11 @@ void agent_set_maintenance(void *context, const struct rpc_maintenance *request,
         done(done_context, false, 0, buffer_span(&error));
         return;
     }
-    /* The service was probably restarted, so its last results say nothing about it. */
-    if (!request->enable && maintenance_find(&agent->maintenance, request->service))
-        checks_restart(agent->checks, request->service);
-    maintenance_set(&agent->maintenance, request->service, request->enable, request->reason, done,
+    if (!request->enable) {
+        script_drains_end_maintenance(&agent->script_drains, request->service, done, done_context);
+        return;
+    }
+    maintenance_set(&agent->maintenance, request->service, true, request->reason, done,
                     done_context);
     if (request->in_turn)
         maintenance_mark_in_turn(&agent->maintenance, request->service);

@@ -9,6 +9,9 @@
 
 #define DEPLOY_QUERY_PREFIX "deploy-" /* followed by the service's name */
 
+/* This file exists while serf-deploy@NAME.service runs the service's release script. */
+#define SCRIPT_MARKER_FORMAT "/run/serf-deploy/%s/running"
+
 /* A member publishes the version of its instance, and each deploy that runs on it, in tags:
  *
  *     serf:version:web=v1

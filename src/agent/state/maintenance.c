@@ -159,6 +159,16 @@ void maintenance_mark_in_turn(struct maintenance *maintenance, struct span servi
         maintenance->entries[i].in_turn = is_temporary(span_text(maintenance->entries[i].reason));
 }
 
+void maintenance_restore_turn(struct maintenance *maintenance, struct span service)
+{
+    if (!add_entry(maintenance, service, span_text(RPC_MAINTENANCE_TERMINATING), time(NULL),
+                   IGNORED_ERROR))
+        return;
+    maintenance_mark_in_turn(maintenance, service);
+    log_entry(maintenance, maintenance_find(maintenance, service), "still in",
+              "its release script is running");
+}
+
 bool maintenance_is_in_turn(const struct maintenance *maintenance, struct span service)
 {
     const struct maintenance_entry *own = maintenance_find(maintenance, service);

@@ -61,6 +61,9 @@ void maintenance_set(struct maintenance *maintenance, struct span service, bool 
 /* Marks the entry of `service` as part of a rollout's turn, if it is temporary. */
 void maintenance_mark_in_turn(struct maintenance *maintenance, struct span service);
 
+/* Adds such an entry, unless the service has a lasting one. It does not broadcast the change. */
+void maintenance_restore_turn(struct maintenance *maintenance, struct span service);
+
 /* Returns whether such an entry drains the service, or the whole machine. */
 bool maintenance_is_in_turn(const struct maintenance *maintenance, struct span service);
 
