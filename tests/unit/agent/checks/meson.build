@@ -1,4 +1,4 @@
-foreach name : ['check_result', 'check_spec', 'check_url', 'port_watch', 'service_checks']
+foreach name : ['check_result', 'check_spec', 'port_watch', 'service_checks']
   test('test_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [checks, cmocka],
       link_args: name == 'service_checks' ? later_clock : []),

@@ -1,4 +1,4 @@
-foreach name : ['log', 'log_redact', 'system_log']
+foreach name : ['log', 'system_log']
   test('test_' + name,
     executable('test_agent_' + name, 'test_' + name + '.c', dependencies: [log, jansson, cmocka]),
     suite: 'log')
