@@ -67,6 +67,8 @@ static _Noreturn void execute(const struct process_group_options *options, pid_t
     if (input >= 0)
         dup2(input, STDIN_FILENO);
     dup2(options->output, STDOUT_FILENO);
+    if (options->errors_to_output)
+        dup2(options->output, STDERR_FILENO);
     reset_signals();
     if (getppid() != parent)
         _exit(STATUS_NOT_EXECUTABLE);

@@ -20,7 +20,8 @@ struct process_group_options {
     char *const *program;
     /* Standard input, which must stay valid until the group is released. NULL passes on ours. */
     const struct span *input;
-    int output; /* the descriptor that becomes standard output */
+    int output;            /* the descriptor that becomes standard output */
+    bool errors_to_output; /* it becomes standard error too */
 };
 
 /* A zeroed struct has no group. */

@@ -26,7 +26,7 @@ static const char help[] =
     "  serf setup cluster\n"
     "  serf setup join\n"
     "  serf setup join -seeds=10.0.0.1,10.0.0.2 <cluster.key\n"
-    "  serf setup service -deploy=/srv/web/release web http://127.0.0.1:8000/\n"
+    "  serf setup service -strict -deploy=/srv/web/release web http://127.0.0.1:8000/\n"
     "  serf setup proxy -cert=/etc/ssl/private/web.pem web\n"
     "\n"
     "Options:\n"
@@ -38,8 +38,15 @@ static const char help[] =
     "                            then has a key from serf keygen, or a token.\n"
     "  -port=PORT                For service, the port to publish. Default: that of\n"
     "                            the check's URL.\n"
+    "  -strict                   For service, count an instance as failing if its\n"
+    "                            check is redirected, its published address accepts\n"
+    "                            no connection, or it has missed a deploy.\n"
+    "  -header=NAME:VALUE        For service, a header for the HTTP check, such as\n"
+    "                            Host. Can be repeated.\n"
     "  -deploy=FILE              For service, the release script. serf deploy runs it\n"
     "                            as root, with the version as its argument.\n"
+    "  -drain=30s                With -deploy, the longest wait for requests in\n"
+    "                            flight before the script runs. At least 5s.\n"
     "  -timeout=3m               With -deploy, the time limit of the script.\n"
     "  -wait=1m                  With -deploy, how long the service may then take to\n"
     "                            become healthy.\n"
@@ -62,9 +69,10 @@ static const struct subcommand {
     {"cluster", "bind", "", 0, setup_cluster},
     {"join", "bind seeds", ", which asks for the token from \"serf setup token\"", 0, setup_join},
     {"token", "", "", 0, setup_token},
-    {"service", "deploy port remove timeout wait", " NAME CHECK", 2, setup_service},
+    {"service", "deploy drain header port remove strict timeout wait", " NAME CHECK", 2,
+     setup_service},
     {"proxy", "cert listen print remove tcp", " NAME", 1, setup_proxy},
-    {"handle-deploy", "wait", " NAME", 1, deploy_handle},
+    {"handle-deploy", "drain wait", " NAME", 1, deploy_handle},
     {"request-deploy", "", " NAME VERSION", 2, deploy_request},
     {"serve-deploy", "deploy timeout", " NAME", 1, deploy_serve},
     {"check-proxy", "listen", " NAME", 1, proxy_check},
@@ -79,6 +87,11 @@ struct arguments {
     char path[PATH_MAX]; /* of -deploy or -cert */
 };
 
+static void arguments_fini(struct arguments *parsed)
+{
+    text_list_fini(&parsed->options.headers);
+}
+
 /* Options may come before, between and after the other arguments. */
 static bool parse(const struct subcommand *subcommand, int argc, char **argv,
                   struct arguments *parsed, struct buffer *error)
@@ -88,11 +101,14 @@ static bool parse(const struct subcommand *subcommand, int argc, char **argv,
         {"bind", FLAG_STRING, &options->bind, NULL},
         {"cert", FLAG_STRING, &options->proxy.certificate, NULL},
         {"deploy", FLAG_STRING, &options->script, NULL},
+        {"drain", FLAG_DURATION, &options->drain, &parsed->has_limits},
+        {"header", FLAG_LIST, &options->headers, NULL},
         {"listen", FLAG_STRING, &parsed->listen, NULL},
         {"port", FLAG_INTEGER, &options->port, &parsed->has_port},
         {"print", FLAG_BOOL, &options->print, NULL},
         {"remove", FLAG_BOOL, &options->remove, NULL},
         {"seeds", FLAG_STRING, &options->seeds, NULL},
+        {"strict", FLAG_BOOL, &options->strict, NULL},
         {"tcp", FLAG_BOOL, &options->proxy.tcp, NULL},
         {"timeout", FLAG_DURATION, &options->timeout, &parsed->has_limits},
         {"wait", FLAG_DURATION, &options->wait, &parsed->has_limits},
@@ -166,8 +182,10 @@ static bool validate(const struct subcommand *subcommand, struct arguments *pars
         return buffer_refuse(error, "-port must be from 1 to 65535");
     if (options->timeout < (int64_t)NANOSECONDS_PER_S || options->wait < (int64_t)NANOSECONDS_PER_S)
         return buffer_refuse(error, "-timeout and -wait must be at least 1s");
+    if (options->drain < DEPLOY_DRAIN_MIN_NS)
+        return buffer_refuse(error, "-drain must be at least 5s, which proxies need to follow it");
     if (subcommand->run == setup_service && parsed->has_limits && !options->script)
-        return buffer_refuse(error, "-timeout and -wait require -deploy");
+        return buffer_refuse(error, "-drain, -timeout and -wait require -deploy");
     if (options->proxy.tcp && options->proxy.certificate)
         return buffer_refuse(error, "-cert cannot be combined with -tcp, which passes TLS through");
     if (options->print && options->remove)
@@ -179,8 +197,10 @@ static bool validate(const struct subcommand *subcommand, struct arguments *pars
 
 static bool run_subcommand(int argc, char **argv, struct buffer *error)
 {
-    struct arguments parsed = {
-        .options = {.timeout = 3 * NANOSECONDS_PER_MINUTE, .wait = NANOSECONDS_PER_MINUTE}};
+    SCOPED(arguments_fini)
+    struct arguments parsed = {.options = {.drain = DEPLOY_DRAIN_DEFAULT_NS,
+                                           .timeout = 3 * NANOSECONDS_PER_MINUTE,
+                                           .wait = NANOSECONDS_PER_MINUTE}};
     for (int i = 0; i < argc; i++)
         if (strstr(argv[i], JOIN_TOKEN_PREFIX))
             return buffer_refuse(error,

@@ -5,36 +5,29 @@
  *
  * systemd listens on one socket per service, and starts one serve-deploy at a time, so two scripts of a
  * service never overlap. A request is one packet with a version, and nothing else crosses the boundary.
- * The response is one packet: DEPLOYED, or the reason for the failure. A script that has started runs to
- * its end even if the agent is restarted, because half a release is worse than an unreported one. */
-#include "drained_run.h"
-#include "duration.h"
-#include "files.h"
+ * The response has two packets: DEPLOYED or the reason for the failure, and then any lines for the user
+ * (script_output.h). A script that has started runs to its end even if the agent is restarted, because
+ * half a release is worse than an unreported one. A marker file keeps the instance drained until then. */
+#include "disk_flush.h"
 #include "installed_agent.h"
 #include "loop.h"
-#include "process_group.h"
 #include "release_script.h"
 #include "release_version.h"
+#include "script_run.h"
 #include "unix_socket.h"
+#include "words.h"
 
 #include <errno.h>
 #include <poll.h>
-#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DEPLOYED           "deployed"
-#define DRAIN_DELAY_NS     (5 * NANOSECONDS_PER_S)
-#define REQUEST_TIMEOUT_NS (10 * NANOSECONDS_PER_S)
-#define STOP_GRACE_NS      (10 * NANOSECONDS_PER_S)
+#define DEPLOYED               "deployed"
+#define REQUEST_TIMEOUT_NS     (10 * NANOSECONDS_PER_S)
+#define FLUSH_TIMEOUT_NS       (3 * NANOSECONDS_PER_MINUTE)
+#define OTHER_FLUSH_TIMEOUT_NS (20 * NANOSECONDS_PER_S)
 
-enum { LISTENER = 3 /* as in sd_listen_fds(3) */, PACKET_SIZE_MAX = 512 };
-
-static bool check_version(struct span version, struct buffer *error)
-{
-    return release_version_is_valid(version) ||
-           buffer_refuse(error, "invalid version: " RELEASE_VERSION_RULE);
-}
+enum { LISTENER = 3 /* as in sd_listen_fds(3) */, PACKET_SIZE_MAX = 1024 };
 
 /* Returns the next packet, which is also a C string, or the empty span if there is none. */
 static struct span receive(int peer, char packet[PACKET_SIZE_MAX], uint64_t deadline)
@@ -49,38 +42,9 @@ static struct span receive(int peer, char packet[PACKET_SIZE_MAX], uint64_t dead
 
 /* --- as the agent's user --- */
 
-bool deploy_handle(const struct setup_options *options, struct buffer *error)
-{
-    const char *name = options->name;
-    char payload[PACKET_SIZE_MAX];
-    if (!getenv(ROLLOUT_VARIABLE))
-        return buffer_refuse(error,
-                             "this query is not part of a rollout, and would drain every instance "
-                             "at once; use \"serf deploy %s VERSION\"",
-                             name);
-    struct span version =
-        span_trim_end(span_make(payload, fread(payload, 1, sizeof payload, stdin)), "\r\n");
-    if (!check_version(version, error))
-        return false;
-    const struct client_options client_options = {.address = AGENT_ADDRESS, .auth_key = ""};
-    const struct drained_run run = {
-        .options = &client_options,
-        .service = name,
-        .command = FORMATTED("exec serf setup request-deploy %s %.*s", name, SPAN_PRINT(version)),
-        .delay = DRAIN_DELAY_NS,
-        .wait = options->wait};
-    SCOPED(client_close) struct rpc_client *client = client_options_connect(&client_options);
-    if (client && drained_run(&run, &client) == 0)
-        return true;
-    printf(
-        "To read the release script's output, run this on %s: sudo journalctl -eu serf-deploy@%s\n",
-        text_or_empty(getenv("SERF_SELF_NAME")), name);
-    return false;
-}
-
 bool deploy_request(const struct setup_options *options, struct buffer *error)
 {
-    char response[PACKET_SIZE_MAX] = "";
+    char response[PACKET_SIZE_MAX] = "", lines[PACKET_SIZE_MAX];
     int server =
         unix_socket_connect(FORMATTED("/run/serf-deploy/%s.sock", options->name), SOCK_SEQPACKET);
     if (server < 0)
@@ -88,6 +52,8 @@ bool deploy_request(const struct setup_options *options, struct buffer *error)
                              strerror(errno));
     if (send(server, options->argument, strlen(options->argument), MSG_NOSIGNAL) >= 0)
         receive(server, response, RPC_WAIT);
+    if (*response)
+        put_lines(stdout, receive(server, lines, loop_now() + REQUEST_TIMEOUT_NS));
     close(server);
     return strcmp(response, DEPLOYED) == 0 ||
            buffer_refuse(error, "%s",
@@ -98,35 +64,57 @@ bool deploy_request(const struct setup_options *options, struct buffer *error)
 
 /* --- as root --- */
 
-static bool run_script(const struct setup_options *options, char *version, struct buffer *error)
+static bool flush_release(const char *script, struct script_output *output, struct buffer *error)
 {
-    /* Without INVOCATION_ID, Podman moves a container out of this unit, whose processes systemd kills. */
-    static const char *const hidden[] = {"LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES",
-                                         "INVOCATION_ID", "OPTIONS"};
-    char *const program[] = {(char *)options->script, version, NULL};
-    struct process_group group = {0};
-    if (!options->script)
-        return buffer_refuse(
-            error, "there is no -deploy in the OPTIONS of " CONFIG_DIRECTORY "/deploy-%s.conf",
-            options->name);
-    if (!release_script_check(options->script, error))
+    const struct disk_flush flush = {.mounts = "/proc/self/mounts",
+                                     .script = script,
+                                     .timeout = FLUSH_TIMEOUT_NS,
+                                     .other_timeout = OTHER_FLUSH_TIMEOUT_NS};
+    BUFFER(warnings, CLI_ERROR_SIZE_MAX);
+    if (!disk_flush(&flush, &warnings, error))
+        return buffer_introduce(error, 0, "the release script succeeded, but ");
+    put_lines(stderr, buffer_span(&warnings));
+    for (struct span text = buffer_span(&warnings), line; take_line(&text, &line);)
+        script_output_add_notice(output, line);
+    return true;
+}
+
+static bool check_request(const struct setup_options *options, struct span version,
+                          struct buffer *error)
+{
+    if (!release_request_check(options->name, version, error))
         return false;
-    for (size_t i = 0; i < sizeof hidden / sizeof *hidden; i++)
-        unsetenv(hidden[i]);
-    fprintf(stderr, "Running %s %s\n", options->script, version);
-    if (!process_group_start(
-            &group, &(struct process_group_options){.program = program, .output = STDOUT_FILENO}))
-        return buffer_refuse(error, "cannot start a process: %s", strerror(errno));
-    if (!process_group_wait(&group, loop_now() + (uint64_t)options->timeout)) {
-        process_group_stop(&group, STOP_GRACE_NS);
-        return buffer_refuse(
-            error,
-            "%s was stopped after %s; if it needs longer, raise -timeout of serf setup service",
-            options->script, DURATION_TEXT(options->timeout));
-    }
-    process_group_release(&group);
-    return group.status == 0 ||
-           buffer_refuse(error, "%s exited with status %d", options->script, group.status);
+    if (!options->script)
+        return buffer_refuse(error, "there is no -deploy in the OPTIONS of " DEPLOY_OPTIONS_FORMAT,
+                             options->name);
+    return release_script_check(options->script, error);
+}
+
+/* The marker comes first. If the handler is still there after that, so is its drain, which the agent
+ * now keeps. Outside the shipped unit, the marker has no directory. */
+static bool install(const struct setup_options *options, int client, const char *version,
+                    struct script_output *output, struct buffer *error)
+{
+    const char *marker = FORMATTED(SCRIPT_MARKER_FORMAT, options->name);
+    bool good;
+    if (mknod(marker, S_IFREG | 0644, 0) != 0 && errno != ENOENT && errno != EEXIST)
+        return buffer_refuse(error, "cannot create %s: %s", marker, strerror(errno));
+    if (poll(&(struct pollfd){.fd = client}, 1, 0) != 0)
+        good = buffer_refuse(error, "the request for %s was withdrawn", version);
+    else
+        good = script_run(options->script, version, options->timeout, output, error);
+    if (good)
+        good = flush_release(options->script, output, error);
+    unlink(marker);
+    return good;
+}
+
+static void respond(int client, const char *result, const struct buffer *lines)
+{
+    send(client, result, strlen(result), MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (lines->size > 0)
+        send(client, lines->data, lines->size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    shutdown(client, SHUT_WR); /* A flush that hangs has inherited the descriptor. */
 }
 
 bool deploy_serve(const struct setup_options *options, struct buffer *error)
@@ -140,13 +128,14 @@ bool deploy_serve(const struct setup_options *options, struct buffer *error)
         return buffer_refuse(error, "there is no request; use \"serf deploy %s VERSION\"",
                              options->name);
     close(LISTENER);
-    bool good = check_version(receive(client, version, deadline), error);
-    /* If the handler has gone while this unit was starting, so has the drain. */
-    if (good && poll(&(struct pollfd){.fd = client}, 1, 0) != 0)
-        good = buffer_refuse(error, "the request for %s was withdrawn", version);
-    good = good && run_script(options, version, error);
-    const char *response = good ? DEPLOYED : buffer_text(error);
-    send(client, response, strlen(response), MSG_NOSIGNAL | MSG_DONTWAIT);
+    SCOPED(script_output_fini) struct script_output output = script_output_make();
+    bool good = check_request(options, receive(client, version, deadline), error);
+    if (good)
+        good = install(options, client, version, &output, error);
+    if (good)
+        respond(client, DEPLOYED, &output.notices);
+    else
+        respond(client, buffer_text(error), &output.last_lines);
     close(client);
     return good;
 }

@@ -1,6 +1,7 @@
 /* Checks the owners and permissions along a release script's path. */
 #include "release_script.h"
 
+#include "release_version.h"
 #include "system_command.h"
 #include "words.h"
 
@@ -40,6 +41,16 @@ static bool check_path(const char *path, int depth, struct buffer *error)
 bool only_root_can_change(const char *path, struct buffer *error)
 {
     return check_path(path, 0, error);
+}
+
+bool release_request_check(const char *service, struct span version, struct buffer *error)
+{
+    const char *path = FORMATTED(DEPLOY_OPTIONS_FORMAT, service);
+    if (!release_version_is_valid(version))
+        return buffer_refuse(error, "invalid version: " RELEASE_VERSION_RULE);
+    /* The handler cannot follow a link into a directory that only root may enter. */
+    return access(path, F_OK) != 0 || only_root_can_change(path, error) ||
+           buffer_introduce(error, 0, "%s decides what root runs, but ", path);
 }
 
 static bool check_first_line(const char *path, struct buffer *error)

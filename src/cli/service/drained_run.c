@@ -191,6 +191,12 @@ static bool end_drain(const struct drained_run *run, struct watchdog *watchdog,
 
 /* --- the command --- */
 
+static bool must_hold_back(const struct drained_run *run, uint64_t drained_at)
+{
+    int64_t elapsed = (int64_t)(loop_now() - drained_at);
+    return elapsed < run->delay || (elapsed < run->busy_limit && run->is_busy(run->context));
+}
+
 /* Returns the exit status. Prints nothing, because a blocked output must not prolong the drain. */
 static int execute(const struct drained_run *run, struct rpc_client **client, struct buffer *error)
 {
@@ -198,7 +204,7 @@ static int execute(const struct drained_run *run, struct rpc_client **client, st
         .command = run->command,
         .output = run->options->json_output ? STDERR_FILENO : STDOUT_FILENO};
     struct process_group group = {0};
-    for (uint64_t start = loop_now() + (uint64_t)run->delay; !stop_signal && loop_now() < start;) {
+    for (uint64_t drained_at = loop_now(); !stop_signal && must_hold_back(run, drained_at);) {
         poll(NULL, 0, STEP_NS / NANOSECONDS_PER_MS);
         keep_drain(run, client);
     }
@@ -214,7 +220,7 @@ static int execute(const struct drained_run *run, struct rpc_client **client, st
         return 128 + stop_signal;
     }
     process_group_release(&group);
-    if (group.status != 0)
+    if (group.status != 0 && !(group.status == 1 && run->command_prints_errors))
         buffer_printf(error, "the command exited with status %d", group.status);
     return group.status;
 }
@@ -236,7 +242,8 @@ static int execute_drained(const struct drained_run *run, struct rpc_client **cl
     bool has_ended = end_drain(run, &watchdog, client);
     stop_signals_catch(SIG_DFL, 0);
     if (status != 0) {
-        client_error(run->options, "Error", &error);
+        if (error.size > 0)
+            client_error(run->options, "Error", &error);
         return status;
     }
     return stop_signal ? 128 + stop_signal : !has_ended;
@@ -269,7 +276,13 @@ int drained_run(const struct drained_run *run, struct rpc_client **client)
     }
     bool accept_standby = !run->service || local_services_is_standby(before, run->service);
     int status = execute_drained(run, client);
-    if (status == 0 && run->wait > 0 && !wait_for_health(run, *client, accept_standby, &error))
-        return client_error(run->options, "Error waiting after maintenance", &error);
-    return status;
+    if (status != 0 || run->wait <= 0)
+        return status;
+    uint64_t deadline = loop_now() + (uint64_t)run->wait;
+    if (wait_for_health(run, *client, accept_standby, &error))
+        return 0;
+    /* An earlier failure is one of the agent, and says nothing about the application. */
+    if (run->unhealthy_prefix && loop_now() >= deadline)
+        return client_error(run->options, run->unhealthy_prefix, &error);
+    return client_error(run->options, "Error waiting after maintenance", &error);
 }

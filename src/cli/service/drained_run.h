@@ -15,6 +15,14 @@ struct drained_run {
     const char *command; /* for the shell */
     int64_t delay;       /* nanoseconds between the drain and the command */
     int64_t wait;        /* nanoseconds to wait for health after a success; 0 does not wait */
+
+    /* The rest is optional. After `delay`, the command is held back while `is_busy` returns true,
+     * until `busy_limit` nanoseconds after the start of the drain. */
+    bool (*is_busy)(void *context);
+    void *context;
+    int64_t busy_limit;
+    bool command_prints_errors;   /* so its exit status 1 needs no message */
+    const char *unhealthy_prefix; /* starts the error if `wait` runs out */
 };
 
 /* Returns 0 if the command has succeeded, and the service is healthy or in an operator's

@@ -3,6 +3,12 @@
 #define CLI_SETUP_OPTIONS_H
 
 #include "proxy_template.h"
+#include "text_map.h"
+#include "time_units.h"
+
+/* A deploy drains an instance for at least the first, and by default for at most the second. */
+#define DEPLOY_DRAIN_MIN_NS     ((int64_t)(5 * NANOSECONDS_PER_S))
+#define DEPLOY_DRAIN_DEFAULT_NS ((int64_t)(30 * NANOSECONDS_PER_S))
 
 /* Every value has been validated, except for `bind`, `seeds` and `check`. What was not given is NULL or 0. */
 struct setup_options {
@@ -12,7 +18,9 @@ struct setup_options {
     const char *seeds;
     const char *script; /* an absolute path that needs no quoting */
     int64_t port;
-    int64_t timeout, wait; /* nanoseconds; these two have defaults */
+    struct text_list headers; /* of the check, as they were typed */
+    bool strict;
+    int64_t drain, timeout, wait; /* nanoseconds; these three have defaults */
     struct proxy_spec proxy;
     bool remove;
     bool print; /* change nothing */
@@ -30,7 +38,8 @@ setup_subcommand setup_proxy;                /* setup_proxy.c */
 
 /* The agent and the shipped units run these. The files that setup has written refer to handle-deploy
  * and check-proxy, so later releases must keep them. */
-setup_subcommand deploy_handle, deploy_request, deploy_serve; /* deploy_socket.c */
-setup_subcommand proxy_check;                                 /* setup_proxy.c */
+setup_subcommand deploy_handle;                /* deploy_handler.c */
+setup_subcommand deploy_request, deploy_serve; /* deploy_socket.c */
+setup_subcommand proxy_check;                  /* setup_proxy.c */
 
 #endif

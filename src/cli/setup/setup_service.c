@@ -2,28 +2,49 @@
 #include "address_text.h"
 #include "declared_service.h"
 #include "duration.h"
+#include "local_services.h"
 #include "loop.h"
 #include "release_script.h"
+#include "service_definition.h"
 #include "service_instance.h"
 
 #include <unistd.h>
 
 #define SERVICE_FILE(name) FORMATTED(CONFIG_DIRECTORY "/service-%s.json", name)
-#define OPTIONS_FILE(name) FORMATTED(CONFIG_DIRECTORY "/deploy-%s.conf", name)
+#define OPTIONS_FILE(name) FORMATTED(DEPLOY_OPTIONS_FORMAT, name)
 #define SCRIPT_UNIT(name)  FORMATTED("serf-deploy@%s.service", name)
 #define SOCKET_UNIT(name)  FORMATTED("serf-deploy@%s.socket", name)
 
-/* As in the setting `services`, a URL alone also gives the port, and a port alone has no check. */
-static json_t *define_service(const struct setup_options *options)
+/* --- the report --- */
+
+static void warn_about_listener(struct setup *setup, const char *address)
 {
-    const char *check = options->argument;
-    uint16_t port;
-    if (options->port > 0)
-        return json_pack("{s:i s:s}", "port", (int)options->port, "check", check);
-    if (port_from_number(span_text(check), &port) == PORT_GOOD)
-        return json_integer(port);
-    bool is_url = span_contains(span_make(check, strcspn(check, " ")), "://");
-    return is_url ? json_string(check) : json_pack("{s:s}", "check", check);
+    int connection = rpc_dial(address, loop_now() + 2 * NANOSECONDS_PER_S,
+                              &(struct rpc_open_failure){0}, IGNORED_ERROR);
+    if (connection >= 0)
+        close(connection);
+    else
+        buffer_append_text(&setup->report,
+                           "Warning: it accepts no TCP connection there. If it listens only on "
+                           "127.0.0.1, other machines cannot reach it. With -strict, such an "
+                           "instance counts as failing.\n");
+}
+
+static void warn_about_redirects(struct setup *setup)
+{
+    SCOPED(json_decrefp) json_t *report = local_services_fetch(setup->client, IGNORED_ERROR);
+    const json_t *check;
+    size_t i;
+    json_array_foreach (json_object_get(report, "checks"), i, check) {
+        int status = (int)json_integer_value(json_object_get(check, "redirect"));
+        if (status != 0 && strcmp(local_services_text(check, "service"), setup->options->name) == 0)
+            buffer_printf(&setup->report,
+                          "Warning: its check only gets a redirect (HTTP %d), so a broken release "
+                          "would pass too. Use the final URL, or send the Host and "
+                          "X-Forwarded-Proto that the application expects with -header. With "
+                          "-strict, a redirect counts as a failure.\n",
+                          status);
+    }
 }
 
 static void report_service(struct setup *setup, struct buffer *problem)
@@ -43,19 +64,16 @@ static void report_service(struct setup *setup, struct buffer *problem)
             name, buffer_text(problem), place);
     else
         buffer_printf(out, "%s is healthy, and published at %s.\n", name, place);
-    if (problem->size == 0 && service.port) {
-        int connection = rpc_dial(place, loop_now() + 2 * NANOSECONDS_PER_S,
-                                  &(struct rpc_open_failure){0}, IGNORED_ERROR);
-        if (connection < 0)
-            buffer_append_text(out, "Warning: it accepts no TCP connection there. If it listens "
-                                    "only on 127.0.0.1, other machines cannot reach it.\n");
-        else
-            close(connection);
-    }
+    if (problem->size == 0 && service.port)
+        warn_about_listener(setup, place);
+    if (problem->size == 0)
+        warn_about_redirects(setup);
     if (setup->options->script)
         buffer_printf(out, "To deploy it, run \"sudo serf deploy %s VERSION\" on any member.\n",
                       name);
 }
+
+/* --- the changes --- */
 
 static bool plan_no_deploys(struct setup *setup, const char *name)
 {
@@ -72,25 +90,50 @@ static bool disable_deploys(struct setup *setup, const char *name)
     return change_disable_unit(&setup->change, SOCKET_UNIT(name));
 }
 
+static bool plan_deploys(struct setup *setup, const struct setup_options *options)
+{
+    if (!options->script)
+        return plan_no_deploys(setup, options->name);
+    return unit_options_plan(
+        setup, OPTIONS_FILE(options->name),
+        FORMATTED("-deploy=%s -timeout=%s", options->script, DURATION_TEXT(options->timeout)));
+}
+
+static bool update_deploy_socket(struct setup *setup, const struct setup_options *options)
+{
+    if (!options->script)
+        return disable_deploys(setup, options->name);
+    return change_start_unit(&setup->change, SOCKET_UNIT(options->name), false);
+}
+
+/* The default -drain is left out, so that 0.9.0 can still run the handler after a rollback. */
+static bool plan_service(struct setup *setup, const struct setup_options *options)
+{
+    const char *name = options->name;
+    const char *drain = options->drain == DEPLOY_DRAIN_DEFAULT_NS
+                            ? ""
+                            : FORMATTED(" -drain=%s", DURATION_TEXT(options->drain));
+    const char *handler = FORMATTED("exec serf setup handle-deploy%s -wait=%s %s", drain,
+                                    DURATION_TEXT(options->wait), name);
+    return declared_service_plan(setup, SERVICE_FILE(name), name, service_definition_make(options),
+                                 options->script ? handler : NULL);
+}
+
 static bool add_service(struct setup *setup)
 {
     const struct setup_options *options = setup->options;
-    const char *name = options->name, *script = options->script;
-    const char *handler =
-        FORMATTED("exec serf setup handle-deploy -wait=%s %s", DURATION_TEXT(options->wait), name);
     BUFFER(problem, CLI_ERROR_SIZE_MAX);
-    if ((script && !release_script_check(script, setup->error)) ||
-        !declared_service_plan(setup, SERVICE_FILE(name), name, define_service(options),
-                               script ? handler : NULL) ||
-        !(script ? unit_options_plan(
-                       setup, OPTIONS_FILE(name),
-                       FORMATTED("-deploy=%s -timeout=%s", script, DURATION_TEXT(options->timeout)))
-                 : plan_no_deploys(setup, name)))
+    if (options->script && !release_script_check(options->script, setup->error))
         return false;
-    if (!change_apply(&setup->change) ||
-        !(script ? change_start_unit(&setup->change, SOCKET_UNIT(name), false)
-                 : disable_deploys(setup, name)) ||
-        !declared_service_load(setup, SERVICE_FILE(name), name, &problem))
+    if (!plan_service(setup, options))
+        return false;
+    if (!plan_deploys(setup, options))
+        return false;
+    if (!change_apply(&setup->change))
+        return false;
+    if (!update_deploy_socket(setup, options))
+        return false;
+    if (!declared_service_load(setup, SERVICE_FILE(options->name), options->name, &problem))
         return false;
     report_service(setup, &problem);
     return true;
@@ -99,11 +142,18 @@ static bool add_service(struct setup *setup)
 static bool remove_service(struct setup *setup)
 {
     const char *name = setup->options->name;
-    return plan_no_deploys(setup, name) &&
-           declared_service_remove(setup, SERVICE_FILE(name), name) && disable_deploys(setup, name);
+    if (!plan_no_deploys(setup, name))
+        return false;
+    if (!declared_service_remove(setup, SERVICE_FILE(name), name))
+        return false;
+    return disable_deploys(setup, name);
 }
 
 bool setup_service(const struct setup_options *options, struct buffer *error)
 {
-    return setup_perform(options->remove ? remove_service : add_service, options, error);
+    if (options->remove)
+        return setup_perform(remove_service, options, error);
+    if (!service_definition_check_headers(options, error))
+        return false;
+    return setup_perform(add_service, options, error);
 }

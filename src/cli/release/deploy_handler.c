@@ -1,0 +1,88 @@
+/* `serf setup handle-deploy`, the shipped handler of a deploy's query. It runs as the agent's user:
+ * it drains the instance, waits for its requests, has root run the release script (deploy_socket.c),
+ * and waits until the instance is healthy. `serf deploy` shows what it prints. */
+#include "drained_run.h"
+#include "duration.h"
+#include "installed_agent.h"
+#include "port_connections.h"
+#include "release_script.h"
+#include "release_version.h"
+#include "service_instance.h"
+
+#include <stdlib.h>
+
+enum { PAYLOAD_SIZE_MAX = 512 };
+
+struct requests {
+    uint16_t port;  /* 0 if the service has none */
+    bool in_flight; /* as of the last look */
+};
+
+static bool has_requests(void *context)
+{
+    struct requests *requests = context;
+    requests->in_flight = requests->port != 0 && port_has_connections(requests->port);
+    return requests->in_flight;
+}
+
+static bool find_port(struct rpc_client *client, const char *name, uint16_t *port,
+                      struct buffer *error)
+{
+    SCOPED(member_list_fini) struct member_list list = {0};
+    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    struct service instance;
+    if (!client_read_members(client, &list, error) ||
+        !client_read_section(client, "agent", &agent, error))
+        return false;
+    size_t self = member_list_find(&list, section_find(&agent, "name"));
+    if (self < list.count && instance_find(&list.members[self], name, &instance))
+        *port = instance.port;
+    return true;
+}
+
+static bool deploy(const struct setup_options *options, struct span version, struct buffer *error)
+{
+    const char *name = options->name;
+    struct requests requests = {0};
+    const struct client_options client_options = {.address = AGENT_ADDRESS, .auth_key = ""};
+    const struct drained_run run = {
+        .options = &client_options,
+        .service = name,
+        .command = FORMATTED("exec serf setup request-deploy %s %.*s", name, SPAN_PRINT(version)),
+        .command_prints_errors = true,
+        .delay = DEPLOY_DRAIN_MIN_NS,
+        .is_busy = has_requests,
+        .context = &requests,
+        .busy_limit = options->drain,
+        .wait = options->wait,
+        .unhealthy_prefix = "The release script succeeded, but the application did not start"};
+    SCOPED(client_close) struct rpc_client *client = client_options_connect(&client_options);
+    if (!client || !find_port(client, name, &requests.port, error))
+        return false;
+    if (drained_run(&run, &client) != 0) {
+        printf("To read the release script's output, run this on %s: sudo journalctl -eu "
+               "serf-deploy@%s\n",
+               text_or_empty(getenv("SERF_SELF_NAME")), name);
+        return false;
+    }
+    if (requests.in_flight)
+        printf("Notice: port %u still had connections after %s (-drain of serf setup service)\n",
+               requests.port, DURATION_TEXT(options->drain));
+    return true;
+}
+
+bool deploy_handle(const struct setup_options *options, struct buffer *error)
+{
+    char payload[PAYLOAD_SIZE_MAX];
+    if (!getenv(ROLLOUT_VARIABLE))
+        return buffer_refuse(error,
+                             "this query is not part of a rollout, and would drain every instance "
+                             "at once; use \"serf deploy %s VERSION\"",
+                             options->name);
+    struct span version =
+        span_trim_end(span_make(payload, fread(payload, 1, sizeof payload, stdin)), "\r\n");
+    /* Root checks this too, but only after systemd has given it the variables in the options file. */
+    if (!release_request_check(options->name, version, error))
+        return false;
+    return deploy(options, version, error);
+}
