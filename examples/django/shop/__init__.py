@@ -1,0 +1,1 @@
+"""The project, which is also its only app."""

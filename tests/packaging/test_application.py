@@ -1,0 +1,144 @@
+"""Follows docs/application.md on the walkthrough's machines, with real Django and PostgreSQL, and then has the CI user
+deploy good and bad releases. Each test leaves the site healthy."""
+
+import contextlib
+import ssl
+
+import pytest
+
+from agents import timeout_after, wait_until
+from machine import booted
+from manual import sections
+from steady_requests import HttpClient, SteadyRequests
+from walkthrough import ADDRESSES, Site, passage
+
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
+
+STOPPED_AT_ONE = "Failed: web-1\nUntouched: web-2\n"
+NEW_COLUMN = "echo '    note = models.TextField(null=True)' >>shop/models.py; sed -i s/Orders:/Noted:/ shop/urls.py"
+
+
+def migration(operation):
+    return f"""cat >shop/migrations/0002_{operation.partition("(")[0].lower()}.py <<'EOF'
+from django.db import migrations, models
+class Migration(migrations.Migration):
+    dependencies = [("shop", "0001_initial")]
+    operations = [migrations.{operation}]
+EOF"""
+
+
+class Shop(Site):
+    def publish(self, version, *changes):
+        for web in self.webs:
+            web.must("\n".join([f"set -e; cp -r /usr/share/doc/cserf/examples/django {version}; cd {version}", *changes,
+                                f"sudo tar czf /srv/downloads/web-{version}.tar.gz ."]))
+
+    def deploy(self, version, status=0):
+        done = self.lb.run(f"sudo -u ci sudo deploy-shop {version} 2>&1")
+        print(done.stdout)
+        assert done.returncode == status
+        return done.stdout
+
+    def sql(self, query):
+        return self.lb.must("sudo -iu postgres psql -At shop", query).strip()
+
+    def releases(self, service):
+        return [web.must(f"basename $(readlink /srv/{service}/current)").strip() for web in self.webs]
+
+    def wait_healthy(self):
+        self.lb.wait("sudo serf status -all -check", timeout_after(60))
+
+
+@contextlib.contextmanager
+def no_visitor_fails():
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    with contextlib.closing(HttpClient(ADDRESSES["lb-1"], 443, tls=tls)) as client, SteadyRequests(client, 3) as requests:
+        yield requests
+    print(f"{len(requests.results)} requests")
+    assert requests.results and not requests.errors()
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory, private_network):
+    with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
+        shop = Shop(machines)
+        for text in (passage("production.md", "Form an encrypted cluster"), *sections("application.md").values()):
+            shop.follow(text)
+        shop.wait_healthy()
+        yield shop
+
+
+def test_the_worker_ships_the_order_and_the_nightly_job_reports_it_once(shop):
+    wait_until(lambda: shop.sql("SELECT bool_and(shipped) FROM shop_order") == "t", "every order is shipped")
+    reports = ""
+    for web in shop.webs:
+        assert "03:00:00" in web.must("systemctl list-timers report.timer")
+        assert web.must("ps -o user= -p $(systemctl show -P MainPID web worker) | uniq") == "shop\n"
+        reports += web.must("sudo systemctl start report && sudo journalctl --sync && sudo journalctl --identifier=serf")
+    assert reports.count(f"Orders shipped: {shop.sql('SELECT count(*) FROM shop_order')}\n") == 1
+
+
+def test_the_ci_user_can_do_nothing_but_deploy_a_version(shop):
+    for command in ("serf members", "sudo -n serf members"):
+        assert shop.lb.run(f"sudo -u ci {command}").returncode == 1
+    assert shop.deploy("-help", status=1) == "expected a version\n"
+
+
+def test_setup_warns_about_the_redirect_of_django_and_strict_refuses_it(shop):
+    web = shop.webs[0]
+    command = "sudo serf setup service probe http://127.0.0.1:8000/health"
+    assert "HTTP 400" in web.must(command)
+    command += " -header='Host: web.example'"
+    printed = web.must(command)
+    assert "probe is healthy" in printed and "redirect (HTTP 301)" in printed and "-strict" in printed
+    done = web.run(command + " -strict")
+    assert done.returncode == 1 and "301" in done.stderr, done
+    printed = web.must(command + " -strict -header='X-Forwarded-Proto: https'")
+    assert "probe is healthy, and published at 10.0.0.2:8000" in printed and "Warning" not in printed
+    web.must("sudo serf setup service -remove probe")
+
+
+def test_a_migration_that_fails_shows_its_error_and_changes_no_instance(shop):
+    shop.publish("typo", migration('RunSQL("DROP TABLE shop_odrer")'))
+    before = shop.releases("web")
+    with no_visitor_fails():
+        printed = shop.deploy("typo", status=1)
+    assert STOPPED_AT_ONE in printed and 'table "shop_odrer" does not exist' in printed
+    assert shop.releases("web") == before
+
+
+def test_a_migration_runs_once_and_fails_no_request(shop):
+    shop.publish("v2", NEW_COLUMN, migration('AddField("Order", "note", models.TextField(null=True))'))
+    with no_visitor_fails() as requests:
+        shop.deploy("v2")
+    assert {result.body.split()[0] for result in requests.results[-10:]} == {"Noted:"}
+    assert "".join(web.must("sudo journalctl -u serf-deploy@web") for web in shop.webs).count("shop.0002_addfield... OK") == 1
+    assert shop.releases("worker") == ["v2", "v2"]
+
+
+def test_a_release_whose_pages_all_fail_stops_at_one_instance_and_reaches_no_visitor(shop):
+    shop.publish("broken", "sed -i 's/return HttpResponse/return Response/' shop/urls.py")
+    with no_visitor_fails():
+        printed = shop.deploy("broken", status=1)
+        assert STOPPED_AT_ONE in printed and "the application did not start" in printed and "HTTP 500" in printed
+        shop.lb.must("sudo serf deploy -settle=1s web v1")
+    assert shop.releases("web") == ["v1", "v1"]
+
+
+def test_a_worker_that_dies_after_each_start_stops_at_one_instance(shop):
+    shop.publish("crash", "sed -i 's/while True/for _ in range(4)/; $a\\        raise SystemExit(1)' shop/*/commands/work.py")
+    done = shop.lb.run("sudo serf deploy worker crash 2>&1")
+    assert done.returncode == 1 and STOPPED_AT_ONE in done.stdout, done
+    assert [web.must("systemctl show -P NRestarts worker") != "0\n" for web in shop.webs] == [True, False]
+    shop.lb.must("sudo serf deploy -settle=1s worker v1")
+
+
+def test_everything_returns_after_a_power_cut_even_if_the_database_boots_last(shop):
+    for machine in shop.machines:
+        machine.power_off(graceful=False)
+    for machine in shop.machines[::-1]:
+        machine.boot()
+    shop.lb.wait("curl -fk -H 'Host: web.example' -d order=1 https://10.0.0.1/")
+    wait_until(lambda: shop.sql("SELECT bool_and(shipped) FROM shop_order") == "t", "every order is shipped")
+    shop.wait_healthy()
