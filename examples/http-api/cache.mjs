@@ -1,18 +1,24 @@
 #!/usr/bin/env node
 // A cache that follows its cluster. Type `store KEY` or `invalidate KEY`. See docs/http-api.md.
+import { request } from "node:http";
 import { createInterface } from "node:readline";
-import { Readable } from "node:stream";
+import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const cache = new Set();
 let peers = new Map(); // only the healthy ones: an unreachable peer stays listed, but must get no traffic
+const address = process.env.SERF_RPC_ADDR ?? "127.0.0.1:7373"; // after serf setup: unix:/var/lib/serf/rpc.sock
 const headers = { Authorization: `Bearer ${process.env.SERF_RPC_AUTH ?? "none"}` };
 
 async function agent(method, path, body) {
-  const url = `http://${process.env.SERF_RPC_ADDR ?? "127.0.0.1:7373"}/v1/${path}`;
-  const response = await fetch(url, { method, headers, body });
-  if (!response.ok) console.log("refused:", (await response.clone().json()).error);
-  return response;
+  const socketPath = address.match(/^unix:(.*)/)?.[1];
+  const url = `http://${socketPath ? "localhost" : address}/v1/${path}`;
+  const response = await new Promise((resolve, reject) => {
+    const sent = request(url, { method, headers, socketPath, agent: false, timeout: 45000 }, resolve);
+    sent.on("error", reject).on("timeout", () => sent.destroy()).end(body);
+  });
+  if (response.statusCode >= 400) return console.log("refused:", (await json(response)).error);
+  return method === "GET" ? response : response.resume();
 }
 
 async function handle({ event, name, payload, id, member, members }) {
@@ -27,15 +33,17 @@ async function handle({ event, name, payload, id, member, members }) {
 }
 
 async function watch() {
-  const { body } = await agent("GET", "watch?event=invalidate&event=size");
-  for await (const line of createInterface(Readable.fromWeb(body))) {
+  const response = await agent("GET", "watch?event=invalidate&event=size");
+  if (!response) return;
+  for await (const line of createInterface(response)) {
     if (line.startsWith("data: ")) await handle(JSON.parse(line.slice(6)));
     else if (line.startsWith("id: ")) headers["Last-Event-ID"] = line.slice(4);
   }
 }
 
 (async () => {
-  for (; ; await sleep(1000)) await watch().catch(() => {}); // it fails while the agent restarts
+  for (; ; await sleep(1000))
+    await watch().catch((error) => console.error(`waiting for the agent at ${address}: ${error.message}`));
 })();
 for await (const line of createInterface(process.stdin)) {
   const [, command, key] = line.match(/^(\S*) ?(.*)/s);

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """A cache that follows its cluster. Type `store KEY` or `invalidate KEY`. See docs/http-api.md."""
-import contextlib
 import http.client
 import json
 import os
+import socket
 import sys
 import threading
 import time
@@ -11,11 +11,22 @@ from typing import Any
 
 cache: set[str] = set()
 peers: dict[str, str] = {}  # only the healthy ones: an unreachable peer stays listed, but must get no traffic
+address = os.environ.get("SERF_RPC_ADDR", "127.0.0.1:7373")  # after serf setup: unix:/var/lib/serf/rpc.sock
 headers = {"Authorization": "Bearer " + os.environ.get("SERF_RPC_AUTH", "none"), "Last-Event-ID": ""}
 
 
+def connect() -> http.client.HTTPConnection:
+    if not address.startswith("unix:"):
+        return http.client.HTTPConnection(address, timeout=45)
+    connection = http.client.HTTPConnection("localhost")
+    connection.sock = socket.socket(socket.AF_UNIX)
+    connection.sock.settimeout(45)
+    connection.sock.connect(address.removeprefix("unix:"))
+    return connection
+
+
 def agent(method: str, path: str, body: str = "") -> http.client.HTTPResponse:
-    connection = http.client.HTTPConnection(os.environ.get("SERF_RPC_ADDR", "127.0.0.1:7373"), timeout=45)
+    connection = connect()
     connection.request(method, "/v1/" + path, body.encode(), headers)
     if (response := connection.getresponse()).status >= 400:
         print("refused:", json.load(response)["error"], flush=True)
@@ -42,12 +53,14 @@ def handle(record: dict[str, Any]) -> None:
 
 def watch() -> None:
     while True:
-        with contextlib.suppress(OSError, ValueError, http.client.HTTPException):  # the agent is restarting
+        try:
             for line in agent("GET", "watch?event=invalidate&event=size"):
                 if line.startswith(b"data: "):
                     handle(json.loads(line[6:]))
                 elif line.startswith(b"id: "):
                     headers["Last-Event-ID"] = line[4:].decode().strip()
+        except (OSError, ValueError, http.client.HTTPException) as error:  # the agent may be restarting
+            print(f"waiting for the agent at {address}: {error}", file=sys.stderr)
         time.sleep(1)
 
 

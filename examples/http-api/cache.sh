@@ -1,9 +1,13 @@
 #!/bin/bash
 # A cache that follows its cluster. Type `store KEY` or `invalidate KEY`. See docs/http-api.md.
 cache=$(mktemp -d)
+address=${SERF_RPC_ADDR:-127.0.0.1:7373} # after serf setup: unix:/var/lib/serf/rpc.sock
 agent() {
-    curl -sSN --noproxy '*' -H "Authorization: Bearer ${SERF_RPC_AUTH:-none}" "${@:2}" \
-        "http://${SERF_RPC_ADDR:-127.0.0.1:7373}/v1/$1"
+    case $address in
+    unix:*) set -- "http://localhost/v1/$1" --unix-socket "${address#unix:}" "${@:2}" ;;
+    *) set -- "http://$address/v1/$1" "${@:2}" ;;
+    esac
+    curl -sSN --noproxy '*' -H "Authorization: Bearer ${SERF_RPC_AUTH:-none}" "$@"
 }
 file_of() { echo "$cache/$(printf %s "$1" | sha256sum | cut -c1-64)"; }
 size() { find "$cache" -type f | wc -l; }

@@ -20,12 +20,12 @@ EXAMPLES = [(sys.executable, "cache.py"), ("node", "cache.mjs"), ("bash", "cache
 
 
 class Example:
-    def __init__(self, interpreter, name, agent):
+    def __init__(self, interpreter, name, agent, address=None):
         self.path, self.seen = agent.cluster.new_path(name, ".out"), 0
         with open(self.path, "wb") as output:
             self.process = subprocess.Popen(
                 [interpreter, REPOSITORY / "examples/http-api" / name], stdin=subprocess.PIPE, stdout=output, text=True,
-                env=environment(SERF_RPC_ADDR=agent.rpc_address, SERF_RPC_AUTH="s3"))
+                env=environment(SERF_RPC_ADDR=address or agent.rpc_address, SERF_RPC_AUTH="s3"))
 
     def type(self, *lines):
         print(*lines, sep="\n", file=self.process.stdin, flush=True)
@@ -86,6 +86,18 @@ def test_an_example_survives_without_an_agent(interpreter, name):
     assert (done.returncode, done.stdout.count("not sent")) == (0, 2), done
 
 
+@pytest.mark.parametrize("interpreter, name", EXAMPLES)
+def test_an_example_works_over_a_unix_socket(cluster, tmp_path, interpreter, name):
+    if not shutil.which(interpreter):
+        pytest.skip(f"there is no {interpreter}")
+    address = f"unix:{tmp_path}/s"
+    agent = cluster.prepare(OURS, "a", f"-rpc-addr={address}").spawn()
+    with contextlib.closing(Example(interpreter, name, agent, address)) as example:
+        example.expect("members: 1 peers, 0 keys")
+        example.type("store one", "store two", "invalidate two")
+        example.expect("user: 1 peers, 1 keys")
+
+
 def unplugged(agent):
     require_nft()
     return firewall("unplugged", f"th dport {agent.port} drop; th sport {agent.port} drop")
@@ -132,7 +144,7 @@ def test_the_commands_of_the_manual_work(cluster):
     agent = cluster.agent(OURS, "web-1", "-tag=role=web", "-tag=svc:web=8080:passing", "-event-handler=query=echo 42")
     manual = (REPOSITORY / "docs/http-api.md").read_text(encoding="utf-8").replace("127.0.0.1:7373", agent.rpc_address)
     commands = re.findall(r"^\$ (.*)\n((?:\{.*\n)*)", manual, re.M)
-    helper = next(command for command, _ in commands if command.startswith("api()"))
+    helper = next(command for command, _ in commands if command.startswith("api()") and agent.rpc_address in command)
     requests = [(command, shown) for command, shown in commands if command.startswith("api ") and "watch" not in command]
     assert len(requests) >= 5
     for command, shown in requests:

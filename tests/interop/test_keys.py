@@ -163,7 +163,7 @@ def test_a_rotation_reads_its_keys_from_standard_input_and_names_a_member_that_h
     for done in (step("install", NEW.encode()), step("use", f"{NEW}\r\n".encode("utf-16")),
                  step("remove", f'\n"{OLD}"\n'.encode("utf-8-sig"))):
         assert done.returncode == 0 and done.stderr.endswith(f": {off.name}\n".encode())
-    assert listed(asker) == {NEW: "1/1"}
+    assert listed(asker) == {NEW: "[1/1]"}
 
 
 def test_keys_change_while_members_come_and_go(cluster):
