@@ -77,7 +77,7 @@ def test_the_quick_start_works_from_a_build_even_if_another_serf_is_installed(tm
 
 
 def test_the_samples_of_events_are_what_is_printed(start):
-    text = (REPOSITORY / "docs/events.md").read_text("utf-8")
+    text = (REPOSITORY / "docs/events.md").read_text("utf-8").replace("$ sudo serf", "$ serf")
     for agent in AGENTS:
         start(agent +
               " -event-handler 'query:uptime=uptime -p' -event-handler 'query:check-disk="
