@@ -109,7 +109,7 @@ void agent_set_maintenance(void *context, const struct rpc_maintenance *request,
 struct local_services agent_local_services(const struct agent *agent);
 
 /* Appends the report "services" as one line of JSON: the local checks and maintenance. */
-void agent_write_services_report(const struct agent *agent, struct buffer *out);
+void agent_write_services_report(struct agent *agent, struct buffer *out);
 
 /* --- agent_turns.c --- */
 

@@ -5,6 +5,8 @@
 #include "service_notices.h"
 #include "service_tags.h"
 
+#include <stdlib.h>
+
 /* --- startup --- */
 
 static void on_check_results_changed(void *context)
@@ -165,12 +167,23 @@ static void write_check(const struct check_status *check, struct json_writer *js
                     health_state_name(check->passing ? HEALTH_PASSING : HEALTH_FAILING));
     json_field_bool(json, "pending", !check->has_result);
     json_field_bool(json, "discovery_only", check->discovery_only);
+    json_field_uint(json, "redirect", check->redirect);
     json_field_text(json, "reason", check->passing ? "" : check->reason);
     json_field_text(json, "output", check->passing ? "" : check->output);
     json_end_object(json);
 }
 
-void agent_write_services_report(const struct agent *agent, struct buffer *out)
+static void write_misplaced_listeners(struct listener_audit *audit, struct json_writer *json)
+{
+    const struct misplaced_listeners listeners = listener_audit_look(audit);
+    json_begin_array(json);
+    for (size_t i = 0; i < listeners.count; i++)
+        misplaced_listener_write(&listeners.items[i], json);
+    json_end_array(json);
+    free(listeners.items);
+}
+
+void agent_write_services_report(struct agent *agent, struct buffer *out)
 {
     const struct local_services local = agent_local_services(agent);
     struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
@@ -180,6 +193,8 @@ void agent_write_services_report(const struct agent *agent, struct buffer *out)
     for (size_t i = 0; i < local.check_count; i++)
         write_check(&local.checks[i], &json);
     json_end_array(&json);
+    json_key(&json, "misplaced_listeners");
+    write_misplaced_listeners(&agent->listener_audit, &json);
     json_key(&json, "maintenance");
     maintenance_write_json(&agent->maintenance, &json);
     json_field_bool(&json, "maintenance_persists", agent->maintenance.path != NULL);

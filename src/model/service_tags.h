@@ -19,6 +19,10 @@
 #define MAINTENANCE_NO_REASON "on" /* its value if there is no reason, or no space for it */
 #define HEALTH_TAG            "health"
 
+/* The checks that the agent adds to a strict service. A configured check cannot have such a name. */
+#define PUBLISHED_ADDRESS_CHECK "published address"
+#define CURRENT_RELEASE_CHECK   "current release"
+
 /* Regular expressions for the whole value of a tag, with which a query selects healthy instances. */
 #define SERVICE_TAG_PASSING    "\\d+:passing(:.*)?"
 #define HEALTH_TAG_NOT_FAILING "|[^f].*"

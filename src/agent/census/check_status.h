@@ -17,6 +17,7 @@ struct check_status {
     uint64_t since;      /* loop_now time of the last change of `passing` */
     uint64_t failures;   /* failed runs, including those below the threshold */
     uint64_t outages; /* changes from passing to failing, unless in maintenance or discovery_only */
+    uint16_t redirect; /* the HTTP status of the last run if it was a redirect, and otherwise 0 */
     /* Why the last failed run failed, and an excerpt of its output. Both may be empty, have no
      * secrets of the check's definition, and are safe to print. */
     const char *reason, *output;

@@ -365,5 +365,5 @@ bool check_spec_equal(const struct check_spec *a, const struct check_spec *b)
            texts_equal(a->host, b->host) && a->port == b->port &&
            span_equal(buffer_span(&a->request), buffer_span(&b->request)) &&
            texts_equal(a->server_name, b->server_name) && texts_equal(a->ca_file, b->ca_file) &&
-           a->skip_verify == b->skip_verify;
+           a->skip_verify == b->skip_verify && a->rejects_redirects == b->rejects_redirects;
 }

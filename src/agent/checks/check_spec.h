@@ -13,8 +13,16 @@ enum {
     CHECK_REQUEST_SIZE_MAX = 64 * 1024,
 };
 
+/* The agent adds two checks to a strict service. */
+enum check_role {
+    CHECK_CONFIGURED,
+    CHECK_PUBLISHED_ADDRESS, /* a TCP check whose host is the member's address at each run */
+    CHECK_CURRENT_RELEASE,   /* runs nothing, but asks whether the instance has missed a deploy */
+};
+
 /* Everything is owned. A zeroed struct is safe to finalize. */
 struct check_spec {
+    enum check_role role;
     enum check_kind kind;
     uint64_t interval, timeout; /* nanoseconds */
     /* The number of consecutive results that change the state. */
@@ -26,6 +34,7 @@ struct check_spec {
 
     struct buffer request; /* the complete HTTP request */
     bool head_request;     /* the response has no body */
+    bool rejects_redirects;
     /* Credentials, query values and header values, which must be masked if the service echoes
      * them. */
     struct text_list secrets;

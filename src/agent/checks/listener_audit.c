@@ -108,7 +108,8 @@ static int find_misplaced(const struct checks *checks, struct endpoint advertise
         const struct declared_service *service = &catalog->services[i];
         struct search search = {.descriptor = descriptor, .published = advertised};
         search.published.port = service->port;
-        if (service->port != 0 && checks_service_state(checks, service->name) == HEALTH_PASSING &&
+        if (service->port != 0 && !service->strict &&
+            checks_service_state(checks, service->name) == HEALTH_PASSING &&
             is_misplaced(&search, catalog, service->name)) {
             struct misplaced_listener item = {.actual = search.actual,
                                               .published = search.published};
@@ -164,15 +165,22 @@ static bool has_ports(const struct service_catalog *catalog)
     return false;
 }
 
-static void run(void *context)
+struct misplaced_listeners listener_audit_look(struct listener_audit *audit)
 {
-    struct listener_audit *audit = context;
     const struct checks *checks = *audit->config.checks;
     struct endpoint advertised = audit->config.addresses(audit->config.context).advertised;
     struct misplaced_listeners seen = {0};
-    bool is_needed = has_ports(checks_catalog(checks));
-    if (is_needed && !endpoint_is_any(&advertised) && !endpoint_is_loopback(&advertised))
+    if (!audit->is_refused && has_ports(checks_catalog(checks)) && !endpoint_is_any(&advertised) &&
+        !endpoint_is_loopback(&advertised))
         audit->is_refused = listener_lookup_is_refusal(find_misplaced(checks, advertised, &seen));
+    return seen;
+}
+
+static void run(void *context)
+{
+    struct listener_audit *audit = context;
+    bool is_needed = has_ports(checks_catalog(*audit->config.checks));
+    const struct misplaced_listeners seen = listener_audit_look(audit);
     adopt(audit, seen);
     uint64_t delay = seen.count > audit->confirmed.count ? AUDIT_DELAY_NS : AUDIT_INTERVAL_NS;
     if (is_needed && !audit->is_refused)

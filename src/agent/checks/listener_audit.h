@@ -3,7 +3,7 @@
  * Many servers listen only on 127.0.0.1 by default, and a check there passes while every client is
  * refused. The kernel's table of listeners does not show NAT, so this is only a warning, and the
  * service stays published. A member that advertises a loopback address has no remote clients, and is
- * not examined. */
+ * not examined. Nor is a strict service, which has a check that connects to the published address. */
 #ifndef CHECKS_LISTENER_AUDIT_H
 #define CHECKS_LISTENER_AUDIT_H
 
@@ -35,5 +35,8 @@ void listener_audit_fini(struct listener_audit *audit);
 /* Runs the audit within a second, and then every few seconds for as long as any service has a port.
  * Call it when the services or their states have changed. Each new result is logged once. */
 void listener_audit_schedule(struct listener_audit *audit);
+
+/* Returns what is misplaced right now, without waiting for a confirmation. The caller frees `items`. */
+struct misplaced_listeners listener_audit_look(struct listener_audit *audit);
 
 #endif

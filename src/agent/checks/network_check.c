@@ -15,6 +15,7 @@ struct network_check {
     check_done *done;
     void *context;
     struct http_call *call;
+    bool rejects_redirects;
 };
 
 void network_check_cancel(struct network_check *run)
@@ -35,7 +36,14 @@ static void on_done(void *context, const struct http_response *response, const c
                       text_or_empty(phrase), error ? "; " : "");
     }
     buffer_append_text(&reason, text_or_empty(error));
-    const struct check_result result = {.passed = !error && response->status < 400,
+    bool is_redirect = !error && response->status >= 300 && response->status < 400;
+    bool is_rejected = is_redirect && run->rejects_redirects;
+    if (is_rejected)
+        buffer_append_text(&reason, "; a strict service needs a status from 200 to 299, so check a "
+                                    "URL that does not redirect, or send headers such as Host and "
+                                    "X-Forwarded-Proto");
+    const struct check_result result = {.passed = !error && response->status < 400 && !is_rejected,
+                                        .redirect = is_redirect ? (uint16_t)response->status : 0,
                                         .reason = buffer_text(&reason),
                                         .output = buffer_span(&response->body)};
     run->done(run->context, &result);
@@ -55,7 +63,8 @@ struct network_check *network_check_start(struct loop *loop, const struct check_
     struct network_check *run = allocate_or_refuse(sizeof *run, error);
     if (!run)
         return NULL;
-    *run = (struct network_check){.done = done, .context = context};
+    *run = (struct network_check){
+        .done = done, .context = context, .rejects_redirects = spec->rejects_redirects};
     if (spec->kind == CHECK_HTTPS)
         config.tls = tls_client_new_trusting(spec->trust, spec->server_name, error);
     if (spec->kind != CHECK_HTTPS || config.tls) {

@@ -1,5 +1,6 @@
 /* One run of a TCP, HTTP or HTTPS check. A TCP check passes if it can connect. An HTTP check passes
- * if a complete response with a status from 200 to 399 arrives; redirects are not followed. */
+ * if a complete response with a status from 200 to 399 arrives, or to 299 for a strict service.
+ * Redirects are not followed. */
 #ifndef CHECKS_NETWORK_CHECK_H
 #define CHECKS_NETWORK_CHECK_H
 

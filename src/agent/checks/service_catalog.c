@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-static const char *const service_keys[] = {"port", "weight", "check", "checks", NULL};
+static const char *const service_keys[] = {"port", "weight", "check", "checks", "strict", NULL};
 
 struct loader {
     struct service_catalog *catalog;
@@ -28,8 +28,8 @@ static bool load_trust(const struct loader *loader, struct check_spec *spec)
     return check_spec_load_trust(spec, loader->error);
 }
 
-static bool add_check(const struct loader *loader, const char *service, const char *name,
-                      const struct json_value *definition)
+/* Appends a check with a zeroed spec to the catalog. */
+static bool append_check(const struct loader *loader, const char *service, const char *name)
 {
     struct service_catalog *catalog = loader->catalog;
     if (catalog->check_count == CHECKS_MAX)
@@ -46,6 +46,20 @@ static bool add_check(const struct loader *loader, const char *service, const ch
     check->name = strdup(name);
     if (!check->name || (service && !check->service))
         return buffer_refuse(loader->error, "out of memory");
+    return true;
+}
+
+static struct declared_check *last_check(const struct loader *loader)
+{
+    return &loader->catalog->checks[loader->catalog->check_count - 1];
+}
+
+static bool add_check(const struct loader *loader, const char *service, const char *name,
+                      const struct json_value *definition)
+{
+    if (!append_check(loader, service, name))
+        return false;
+    struct declared_check *check = last_check(loader);
     return check_spec_parse(&check->spec, definition, (uint64_t)loader->config->check_interval,
                             loader->error) &&
            (check->spec.kind != CHECK_HTTPS || load_trust(loader, &check->spec));
@@ -59,8 +73,7 @@ static bool add_machine_check(const struct loader *loader, const char *name,
                              "this tag is reserved by the agent; choose another name");
     if (!add_check(loader, NULL, name, definition))
         return false;
-    const struct service_catalog *catalog = loader->catalog;
-    if (catalog->checks[catalog->check_count - 1].spec.discovery_only &&
+    if (last_check(loader)->spec.discovery_only &&
         service_name_equal(span_text(name), span_text(HEALTH_TAG)))
         return buffer_refuse(
             loader->error, "'discovery_only' does not apply here, because every member reports "
@@ -91,6 +104,57 @@ static bool add_service_checks(const struct loader *loader, const char *service,
     return true;
 }
 
+/* The added checks follow the schedule of the service's first one, so that they make it neither
+ * less tolerant nor slower to verify. `first` is the index at which its checks begin. */
+static struct check_spec schedule_of_service(const struct loader *loader, size_t first)
+{
+    const struct check_spec defaults = {.interval = (uint64_t)loader->config->check_interval,
+                                        .timeout = (uint64_t)loader->config->check_interval,
+                                        .failure_threshold = CHECK_THRESHOLD_DEFAULT,
+                                        .success_threshold = CHECK_THRESHOLD_DEFAULT};
+    const struct check_spec *model =
+        first < loader->catalog->check_count ? &loader->catalog->checks[first].spec : &defaults;
+    return (struct check_spec){.interval = model->interval,
+                               .timeout = model->timeout,
+                               .failure_threshold = model->failure_threshold,
+                               .success_threshold = model->success_threshold};
+}
+
+static bool add_address_check(const struct loader *loader, const struct declared_service *service,
+                              struct check_spec spec)
+{
+    if (!append_check(loader, service->name, PUBLISHED_ADDRESS_CHECK))
+        return false;
+    spec.role = CHECK_PUBLISHED_ADDRESS;
+    spec.kind = CHECK_TCP;
+    spec.host = strdup("0.0.0.0"); /* For watch_ports, this stands for the member's addresses. */
+    spec.port = service->port;
+    last_check(loader)->spec = spec;
+    return spec.host || buffer_refuse(loader->error, "out of memory");
+}
+
+static bool add_release_check(const struct loader *loader, const struct declared_service *service,
+                              struct check_spec spec)
+{
+    if (!append_check(loader, service->name, CURRENT_RELEASE_CHECK))
+        return false;
+    spec.role = CHECK_CURRENT_RELEASE;
+    spec.failure_threshold = spec.success_threshold = 1;
+    last_check(loader)->spec = spec;
+    return true;
+}
+
+static bool make_strict(const struct loader *loader, const struct declared_service *service,
+                        size_t first_check)
+{
+    const struct check_spec schedule = schedule_of_service(loader, first_check);
+    for (size_t i = first_check; i < loader->catalog->check_count; i++)
+        loader->catalog->checks[i].spec.rejects_redirects = true;
+    if (service->port != 0 && !add_address_check(loader, service, schedule))
+        return false;
+    return add_release_check(loader, service, schedule);
+}
+
 /* Some template engines write 9100 as 9100.0. */
 static enum port_text read_bare_port(const struct json_value *value, uint16_t *port)
 {
@@ -108,7 +172,6 @@ static enum port_text read_bare_port(const struct json_value *value, uint16_t *p
 static bool parse_short_form(const struct loader *loader, struct declared_service *service,
                              const struct json_value *definition)
 {
-    const struct service_catalog *catalog = loader->catalog;
     enum port_text is = read_bare_port(definition, &service->port);
     if (is == PORT_GOOD && service->port > 0)
         return true;
@@ -118,7 +181,7 @@ static bool parse_short_form(const struct loader *loader, struct declared_servic
                                             "check, or an object such as {\"port\": 8080}");
     if (!add_check(loader, service->name, DEFAULT_CHECK_NAME, definition))
         return false;
-    service->port = catalog->checks[catalog->check_count - 1].spec.port;
+    service->port = last_check(loader)->spec.port;
     return true;
 }
 
@@ -145,9 +208,12 @@ static bool add_service(const struct loader *loader, const char *name,
         return parse_short_form(loader, service, definition);
     if (!spec_check_names(definition, service_keys, error))
         return buffer_refuse(error, ", as in " SERVICES_EXAMPLE);
+    size_t first_check = catalog->check_count;
     return spec_read_number(definition, "port", UINT16_MAX, &service->port, error) &&
            spec_read_number(definition, "weight", UINT16_MAX, &service->weight, error) &&
-           add_service_checks(loader, name, definition);
+           spec_read_bool(definition, "strict", &service->strict, error) &&
+           add_service_checks(loader, name, definition) &&
+           (!service->strict || make_strict(loader, service, first_check));
 }
 
 /* --- the catalog --- */

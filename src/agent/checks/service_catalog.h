@@ -15,6 +15,7 @@ struct declared_service {
     char *name;
     uint16_t port; /* 0 if it has none */
     uint16_t weight;
+    bool strict;
 };
 
 struct declared_check {

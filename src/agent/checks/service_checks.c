@@ -14,6 +14,7 @@
 #include "command_check.h"
 #include "network_check.h"
 #include "service_tags.h"
+#include "socket_address.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@ enum { TEXT_SIZE_MAX = 2048 };
 #define COMMAND_RETRY_NS (50 * NANOSECONDS_PER_MS)  /* for a command that has to wait for another */
 #define BACKOFF_MIN_NS   (50 * NANOSECONDS_PER_MS)  /* for a service that is not ready yet */
 #define DOUBLING_MAX_NS  (800 * NANOSECONDS_PER_MS) /* beyond this, that backoff grows slowly */
+#define UNKNOWN_RETRY_NS (200 * NANOSECONDS_PER_MS) /* for a release whose state is unknown */
 #define AWAITED_NS       NANOSECONDS_PER_S /* between the runs that a rollout is waiting for */
 #define WATCH_NS         (3 * NANOSECONDS_PER_S) /* longer than a rollout's poll interval */
 
@@ -211,6 +213,7 @@ static void on_result(void *context, const struct check_result *result)
     const struct check_status *status = check->status;
     check->network_run = NULL;
     check->command_run = NULL;
+    check->status->redirect = result->redirect;
     if (!result->passed)
         remember_failure(check, result);
     check_trial_count(&check->trial, loop_now(), check->run_began, result->passed);
@@ -223,6 +226,68 @@ static void on_result(void *context, const struct check_result *result)
     }
     apply_thresholds(check, result);
     schedule_next_run(check);
+}
+
+/* --- the checks of a strict service --- */
+
+static struct endpoint published_address(const struct check *check)
+{
+    const struct checks_config *config = &check->checks->config;
+    struct endpoint address = config->addresses(config->context).advertised;
+    address.port = check->spec->port;
+    return address;
+}
+
+static void on_address_result(void *context, const struct check_result *result)
+{
+    const struct endpoint address = published_address(context);
+    BUFFER(reason, TEXT_SIZE_MAX);
+    buffer_printf(&reason,
+                  "%s; make the service listen on %s or on all addresses, not only on loopback",
+                  result->reason, ENDPOINT_TEXT(&address));
+    on_result(context,
+              &(struct check_result){.passed = result->passed, .reason = buffer_text(&reason)});
+}
+
+static struct network_check *start_address_run(struct check *check, struct buffer *error)
+{
+    const struct endpoint address = published_address(check);
+    char host[ADDRESS_TEXT_SIZE];
+    struct check_spec spec = *check->spec;
+    endpoint_address_text(&address, host);
+    spec.host = host;
+    return network_check_start(check->checks->config.loop, &spec, on_address_result, check, error);
+}
+
+static void run_release_check(struct check *check)
+{
+    const struct checks_config *config = &check->checks->config;
+    const char *service = check->status->service;
+    enum release_state state =
+        config->release_state ? config->release_state(config->context, service) : RELEASE_CURRENT;
+    BUFFER(reason, TEXT_SIZE_MAX);
+    if (state == RELEASE_UNKNOWN) {
+        loop_timer_set(&check->timer, loop_now() + UNKNOWN_RETRY_NS);
+        return;
+    }
+    buffer_printf(
+        &reason,
+        "the instance is outdated, because it missed a deploy; run `serf deploy -catch-up %s`",
+        service);
+    check->run_began = loop_now();
+    on_result(check, &(struct check_result){.passed = state == RELEASE_CURRENT,
+                                            .reason = buffer_text(&reason)});
+}
+
+void checks_notice_release(struct checks *checks, struct span service, enum release_state state)
+{
+    for (size_t i = 0; i < checks->catalog.check_count; i++) {
+        const struct check_status *status = &checks->statuses[i];
+        if (checks->items[i]->spec->role == CHECK_CURRENT_RELEASE &&
+            service_name_equal(span_text(status->service), service) &&
+            status->passing != (state == RELEASE_CURRENT))
+            run_now(checks->items[i]);
+    }
 }
 
 /* --- running --- */
@@ -240,6 +305,10 @@ static void start_run(void *context)
     struct check *check = context;
     struct checks *checks = check->checks;
     BUFFER(error, TEXT_SIZE_MAX);
+    if (check->spec->role == CHECK_CURRENT_RELEASE) {
+        run_release_check(check);
+        return;
+    }
     if (check->spec->kind == CHECK_COMMAND &&
         command_check_must_wait(checks->commands, check->spec)) {
         loop_timer_set(&check->timer, loop_now() + COMMAND_RETRY_NS);
@@ -249,6 +318,8 @@ static void start_run(void *context)
     if (check->spec->kind == CHECK_COMMAND)
         check->command_run =
             command_check_start(checks->commands, check->spec, on_result, check, &error);
+    else if (check->spec->role == CHECK_PUBLISHED_ADDRESS)
+        check->network_run = start_address_run(check, &error);
     else
         check->network_run =
             network_check_start(checks->config.loop, check->spec, on_result, check, &error);
@@ -527,6 +598,8 @@ static bool is_unchecked(const struct checks *checks, const char *service)
     bool has_own = false, has_machine_check = false;
     for (size_t i = 0; i < checks->catalog.check_count; i++) {
         const struct check_status *status = &checks->statuses[i];
+        if (checks->items[i]->spec->role == CHECK_CURRENT_RELEASE)
+            continue;
         if (belongs_to(status, service) && !status->discovery_only)
             return false;
         has_own |= belongs_to(status, service);
@@ -555,6 +628,8 @@ struct check_evidence checks_watch(struct checks *checks, const char *service, b
             evidence.state = HEALTH_FAILING;
         if (check->failed_at > evidence.failed_at)
             evidence.failed_at = check->failed_at;
+        if (status->service && status->redirect != 0 && !check->spec->rejects_redirects)
+            evidence.redirected = true;
         evidence.is_pending |= !status->has_result;
         evidence.doubtful |= !status->passing || check->opposite_results > 0 ||
                              (in_trial && check->failed_early_run);

@@ -17,6 +17,9 @@
 #define CHECK_CHANGE_INTERVAL_NS (5 * NANOSECONDS_PER_S)
 enum { CHECK_CHANGE_BURST = 6 };
 
+/* Whether an instance has missed a deploy. That is unknown while the agent looks for its cluster. */
+enum release_state { RELEASE_CURRENT, RELEASE_OUTDATED, RELEASE_UNKNOWN };
+
 struct checks_config {
     struct loop *loop;
     struct reaper *reaper;
@@ -29,7 +32,10 @@ struct checks_config {
     bool (*is_excused)(void *context, const char *service);
     /* Runs a service's checks as soon as one of its listeners appears or disappears. */
     bool watch_ports;
-    struct member_addresses (*addresses)(void *context); /* required with watch_ports */
+    /* Required with watch_ports, or with a strict service. */
+    struct member_addresses (*addresses)(void *context);
+    /* For the check CURRENT_RELEASE_CHECK of a strict service. Without it, that check passes. */
+    enum release_state (*release_state)(void *context, const char *service);
 };
 
 struct checks;
@@ -50,6 +56,10 @@ void checks_take_over(struct checks *fresh, struct checks *old);
  * backoff. Does not call `changed` for that. */
 void checks_restart(struct checks *checks, struct span service);
 
+/* Tells the checks the current result of `release_state`, so that a change takes effect at once.
+ * Does nothing unless the service is strict. */
+void checks_notice_release(struct checks *checks, struct span service, enum release_state state);
+
 const struct service_catalog *checks_catalog(const struct checks *checks);
 
 /* Returns the status of each check, in the order of the catalog. */
@@ -67,6 +77,7 @@ struct check_evidence {
     bool is_pending;    /* a check has no result yet, or one that the tags do not show yet */
     bool passed;        /* each has passed its trial */
     bool doubtful;      /* the last run of one has failed */
+    bool redirected;    /* the last run of one of the service's own has passed on a redirect */
     /* None could reveal a failure: the service's own checks are all only for discovery, or neither it
      * nor the machine has one. */
     bool unchecked;

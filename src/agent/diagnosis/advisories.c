@@ -77,12 +77,7 @@ static void write_misplaced_listeners(struct output *output, struct misplaced_li
 {
     struct section section = {.output = output, .key = "misplaced_listeners"};
     for (size_t i = 0; i < listeners.count; i++) {
-        struct json_writer *json = begin_entry(&section);
-        json_begin_object(json);
-        json_field_text(json, "service", listeners.items[i].service);
-        json_field_text(json, "actual", ENDPOINT_TEXT(&listeners.items[i].actual));
-        json_field_text(json, "published", ENDPOINT_TEXT(&listeners.items[i].published));
-        json_end_object(json);
+        misplaced_listener_write(&listeners.items[i], begin_entry(&section));
         end_entry(&section);
     }
     end_section(&section);

@@ -48,6 +48,13 @@ static bool is_in_maintenance(const struct diagnose_input *input, const struct c
             service.state == HEALTH_MAINTENANCE);
 }
 
+/* A service that is down refuses connections too, which is not a second problem. */
+static bool is_a_consequence(const struct local_services *local, const struct check_status *check)
+{
+    return check->service && strcmp(check->name, PUBLISHED_ADDRESS_CHECK) == 0 &&
+           failed_check_of(local, span_text(check->service)) != check;
+}
+
 static void write_if_it_fits(struct json_writer *json, const struct buffer *text, size_t size_max)
 {
     const struct json_writer before = *json;
@@ -253,7 +260,8 @@ void find_service_problems(const struct diagnose_input *input, struct findings *
     const struct service_census *census = input->census;
     for (size_t i = 0; i < input->local.services.check_count; i++) {
         const struct check_status *check = &input->local.services.checks[i];
-        if (check_is_a_problem(check) && !is_in_maintenance(input, check))
+        if (check_is_a_problem(check) && !is_in_maintenance(input, check) &&
+            !is_a_consequence(&input->local.services, check))
             find_failing_check(input, check, findings);
     }
     for (size_t i = 0, reported = 0; i < census->service_count && reported < SERVICES_MAX; i++) {
