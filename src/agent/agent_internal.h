@@ -15,6 +15,7 @@
 #include "diagnosis.h"
 #include "lifecycle.h"
 #include "listener_audit.h"
+#include "local_releases.h"
 #include "metric_page.h"
 #include "metrics.h"
 #include "readiness.h"
@@ -57,6 +58,7 @@ struct agent {
     struct script_drains script_drains;
     struct maintenance maintenance;
     struct deployed_versions versions;
+    struct local_releases releases;
     struct service_turns *turns; /* a list */
 
     /* The consumers of its events and state. */
@@ -117,6 +119,8 @@ void agent_write_services_report(struct agent *agent, struct buffer *out);
 void agent_handle_turn(struct agent *agent, const struct effect *query);
 /* Takes the exit status of the scripts that have handled a query, which may be that of a turn. */
 void agent_scripts_ended(struct agent *agent, uint32_t query, uint8_t status);
+/* Returns whether a turn is replacing the service's release. `context` is the agent. */
+bool agent_is_installing(void *context, struct span service);
 void agent_free_turns(struct agent *agent);
 
 /* --- agent_stats.c: callbacks whose context is the agent --- */

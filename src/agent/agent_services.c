@@ -33,6 +33,19 @@ static struct member_addresses current_addresses(void *context)
     return (struct member_addresses){node_advertised(agent->node), node_bound(agent->node)};
 }
 
+static enum release_state release_state(void *context, const char *service)
+{
+    const struct agent *agent = context;
+    return local_releases_state(&agent->releases, span_text(service));
+}
+
+static bool has_usable_list(void *context)
+{
+    struct agent *agent = context;
+    return readiness_member_list(&agent->readiness, &agent->lifecycle, agent->mdns) ==
+           MEMBER_LIST_USABLE;
+}
+
 static void publish_maintenance(void *tags, node_done *done, void *done_context)
 {
     agent_tags_publish(tags, done, done_context);
@@ -49,6 +62,7 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
                                          .changed = on_check_results_changed,
                                          .is_excused = is_excused_by_maintenance,
                                          .watch_ports = settings->watch_ports,
+                                         .release_state = release_state,
                                          .addresses = current_addresses};
     SCOPED(service_catalog_fini) struct service_catalog catalog = {0};
     service_notices(settings, config_notice_to_log, agent->log);
@@ -72,7 +86,16 @@ bool agent_load_services(struct agent *agent, struct buffer *error)
                                                 .checks = &agent->checks,
                                                 .context = agent,
                                                 .addresses = current_addresses};
+    const struct local_releases_config releases = {.loop = agent->loop,
+                                                   .log = agent->log,
+                                                   .tags = &agent->tags,
+                                                   .versions = &agent->versions,
+                                                   .checks = &agent->checks,
+                                                   .context = agent,
+                                                   .has_usable_list = has_usable_list,
+                                                   .is_installing = agent_is_installing};
     if (!listener_audit_init(&agent->listener_audit, &audit) ||
+        !local_releases_init(&agent->releases, &releases) ||
         !deployed_versions_init(&agent->versions, agent->loop, agent->log, &agent->config))
         return buffer_refuse(error, "out of memory");
     agent->checks = agent_new_checks(agent, &agent->config, error);
@@ -173,6 +196,15 @@ static void write_check(const struct check_status *check, struct json_writer *js
     json_end_object(json);
 }
 
+/* A deploy's handler waits for the checks, and only its success makes the release current. */
+static struct check_status status_for_handlers(struct agent *agent, struct check_status check)
+{
+    if (check.service && strcmp(check.name, CURRENT_RELEASE_CHECK) == 0 &&
+        agent_is_installing(agent, span_text(check.service)))
+        check.passing = check.has_result = true;
+    return check;
+}
+
 static void write_misplaced_listeners(struct listener_audit *audit, struct json_writer *json)
 {
     const struct misplaced_listeners listeners = listener_audit_look(audit);
@@ -190,8 +222,10 @@ void agent_write_services_report(struct agent *agent, struct buffer *out)
     json_begin_object(&json);
     json_key(&json, "checks");
     json_begin_array(&json);
-    for (size_t i = 0; i < local.check_count; i++)
-        write_check(&local.checks[i], &json);
+    for (size_t i = 0; i < local.check_count; i++) {
+        const struct check_status check = status_for_handlers(agent, local.checks[i]);
+        write_check(&check, &json);
+    }
     json_end_array(&json);
     json_key(&json, "misplaced_listeners");
     write_misplaced_listeners(&agent->listener_audit, &json);

@@ -199,5 +199,7 @@ void agent_local_health(void *context, struct local_health *health)
         .expected_jobs = agent->config.expects_jobs ? &agent->config.expect_jobs : NULL,
         .misplaced_listeners = agent->listener_audit.confirmed,
         .awaiting_restart = agent->awaiting_restart,
+        .releases = agent->versions.releases,
+        .release_count = agent->versions.count,
     };
 }

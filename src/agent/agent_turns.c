@@ -1,8 +1,5 @@
 /* The agent's side of a rollout (rollout.h): starts turns, and reports on them and on the health of
- * the instance. turn_record.h has the rules that keep rollouts apart.
- *
- * A deploy removes the instance's version from the disk before the handlers start, and records the
- * new one when they have succeeded. Whatever interrupts them, the instance then claims neither. */
+ * the instance. turn_record.h has the rules that keep rollouts apart. */
 #include "agent_internal.h"
 
 #include "api_server.h"
@@ -12,6 +9,7 @@
 #include "turn_record.h"
 #include "utf8.h"
 #include "view_health.h"
+#include "words.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +17,7 @@
 
 enum { REASON_BUFFER_SIZE = 8192 }; /* for the whole text, which is then shortened */
 
+#define BUSY_NS                 (3 * NANOSECONDS_PER_S) /* a running rollout polls every second */
 #define CLIENT_POLL_INTERVAL_NS (200 * NANOSECONDS_PER_MS)
 
 struct contender {
@@ -40,9 +39,11 @@ struct service_turns {
     struct handler_event *event; /* reference held, if scripts decide that turn */
     bool is_named_by_client;     /* unlike `serf monitor`, such a client is at work on it */
     struct contender highest, displaced; /* the rollout with the highest rank, and the one before */
+    uint64_t busy_until;                 /* the former counts as running */
 
     /* For a deploy. */
-    char version[RELEASE_VERSION_SIZE_MAX + 1]; /* that the last turn is installing, or empty */
+    bool is_installing;
+    struct installation installation;
     struct effect postponed;       /* its query, while the old version is being removed from disk */
     struct buffer postponed_texts; /* what that points into; otherwise empty */
     struct loop_timer client_timer; /* notices a client's response, even if the rollout has died */
@@ -64,28 +65,13 @@ static bool find_instance(const struct agent *agent, struct span name, struct se
     return member_health_find_service(&health, name, instance);
 }
 
-static bool publishes_version(const struct agent *agent, const struct service *instance)
-{
-    struct member_view self;
-    serf_local_member(node_serf(agent->node), &self);
-    return version_of_view(&self, instance).size > 0;
-}
-
-static void set_version(struct service_turns *turns, const char *version, node_done *saved)
-{
-    struct agent *agent = turns->agent;
-    struct service instance;
-    if (!find_instance(agent, span_text(turns->service), &instance))
-        instance.name = span_text(turns->service);
-    deployed_versions_set(&agent->versions, instance.name, span_text(version), saved, turns);
-    agent_tags_refresh(&agent->tags);
-}
-
 static void finish_deploy(struct service_turns *turns, bool has_succeeded)
 {
-    if (*turns->version && has_succeeded)
-        set_version(turns, turns->version, NULL);
-    *turns->version = '\0';
+    if (!turns->is_installing)
+        return;
+    turns->is_installing = false;
+    local_releases_finish(&turns->agent->releases, span_text(turns->service),
+                          has_succeeded ? &turns->installation : NULL);
 }
 
 void agent_scripts_ended(struct agent *agent, uint32_t query, uint8_t status)
@@ -100,7 +86,7 @@ static void follow_client(void *context)
 {
     struct service_turns *turns = context;
     const struct serf *serf = node_serf(turns->agent->node);
-    if (!*turns->version || turns->event)
+    if (!turns->is_installing || turns->event)
         return;
     if (serf_is_unanswered(serf, turns->query))
         loop_timer_set(&turns->client_timer, loop_now() + CLIENT_POLL_INTERVAL_NS);
@@ -156,15 +142,32 @@ static bool is_running(const struct agent *agent, const struct service_turns *tu
     return turns->is_named_by_client && serf_is_unanswered(serf, turns->query);
 }
 
+bool agent_is_installing(void *context, struct span service)
+{
+    const struct agent *agent = context;
+    for (const struct service_turns *turns = agent->turns; turns; turns = turns->next)
+        if (service_name_equal(span_text(turns->service), service))
+            return turns->is_installing && is_running(agent, turns);
+    return false;
+}
+
 /* --- polls --- */
+
+static bool is_misplaced(struct agent *agent, const char *service)
+{
+    const struct misplaced_listeners listeners = listener_audit_look(&agent->listener_audit);
+    bool found = false;
+    for (size_t i = 0; i < listeners.count; i++)
+        found |= service_name_equal(span_text(listeners.items[i].service), span_text(service));
+    free(listeners.items);
+    return found;
+}
 
 static void report_health(struct agent *agent, const char *service, struct turn_report *report)
 {
     const struct check_evidence evidence = checks_watch(agent->checks, service, report->trial != 0);
     struct service instance;
-    if (find_instance(agent, span_text(service), &instance))
-        report->versioned = publishes_version(agent, &instance);
-    else
+    if (!find_instance(agent, span_text(service), &instance))
         instance.state = HEALTH_MAINTENANCE;
     /* The tags can lag behind the checks, and can also be set by hand. */
     report->state = (uint8_t)(instance.state > evidence.state ? instance.state : evidence.state);
@@ -173,6 +176,8 @@ static void report_health(struct agent *agent, const char *service, struct turn_
     report->passed = evidence.passed;
     report->doubtful = evidence.doubtful;
     report->unchecked = evidence.unchecked;
+    report->redirected = evidence.redirected;
+    report->misplaced = is_misplaced(agent, service);
 }
 
 static bool send_report(struct agent *agent, uint32_t query, const struct turn_report *report)
@@ -181,6 +186,20 @@ static bool send_report(struct agent *agent, uint32_t query, const struct turn_r
     msgpack_write_structure(&response, &turn_report_structure, MSGPACK_GOSSIP, report);
     return !response.failed && serf_respond(node_core(agent->node), loop_now(), query,
                                             buffer_span(&response), IGNORED_ERROR);
+}
+
+/* Drops what a rollout can do without, because query_response_size_limit may be too low for it. */
+static void shorten_report(struct turn_report *report)
+{
+    *report = turn_report_without_texts(*report);
+    report->versioned = report->busy = report->redirected = report->misplaced = false;
+    report->saves_stamps = report->saving = report->outdated = false;
+    report->stamp = 0;
+}
+
+static bool is_busy(const struct service_turns *turns, const struct turn_request *request)
+{
+    return request->rollout != turns->highest.rollout && loop_now() < turns->busy_until;
 }
 
 /* Returns the `rival` for the report. Call it before the record has seen the poll. */
@@ -197,6 +216,7 @@ static struct span track_rivals(struct service_turns *turns, const struct turn_r
     displaced->has_noticed |= request->rollout == displaced->rollout && request->rank != 0;
     if (request->rollout != highest->rollout)
         return span_text(highest->member);
+    turns->busy_until = loop_now() + BUSY_NS;
     return displaced->has_noticed ? span_text(displaced->member) : SPAN_EMPTY;
 }
 
@@ -216,8 +236,11 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
                                  .owner = record->owner,
                                  .trial = record->trial,
                                  .rival = rival,
+                                 .busy = is_busy(turns, request),
                                  .running = is_running(agent, turns),
                                  .unhandled = record->owner != 0 && turns->query == 0};
+    struct deployed_release release;
+    local_releases_answer(&agent->releases, request, &report, &release);
     report_health(agent, turns->service, &report);
     bool is_in_trial = record->trial != 0 && request->rank == record->rank;
     if (is_in_trial)
@@ -228,9 +251,8 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
     report.reason = utf8_prefix(buffer_span(&reason), TURN_REASON_SIZE_MAX);
     if (request->repeat && request->rollout == record->owner)
         serf_repeat_answer(node_core(agent->node), loop_now(), turns->query);
-    if (!send_report(agent, query, &report)) { /* query_response_size_limit may be too low. */
-        report.reason = report.rival = SPAN_EMPTY;
-        report.versioned = false;
+    if (!send_report(agent, query, &report)) {
+        shorten_report(&report);
         send_report(agent, query, &report);
     }
 }
@@ -267,7 +289,7 @@ static void run_handlers(struct agent *agent, struct service_turns *turns,
 }
 
 /* A full disk must not prevent a deploy, so the outcome makes no difference. */
-static void on_version_removed(void *context, bool saved, uint32_t count, struct span error)
+static void run_postponed(void *context, bool saved, uint32_t count, struct span error)
 {
     struct service_turns *turns = context;
     (void)saved, (void)count, (void)error;
@@ -275,7 +297,7 @@ static void on_version_removed(void *context, bool saved, uint32_t count, struct
     buffer_reset(&turns->postponed_texts);
 }
 
-static void remove_version_and_run(struct service_turns *turns, const struct effect *query)
+static void start_deploy(struct service_turns *turns, const struct effect *query)
 {
     struct effect *copy = &turns->postponed;
     struct buffer *texts = &turns->postponed_texts;
@@ -291,31 +313,54 @@ static void remove_version_and_run(struct service_turns *turns, const struct eff
     copy->query.payload.data = copy->query.source.data + copy->query.source.size;
     copy->query.turn = SPAN_EMPTY;
     turns->query = query->query.query;
-    set_version(turns, "", on_version_removed);
+    turns->is_installing = true;
+    local_releases_begin(&turns->agent->releases, span_text(turns->service), run_postponed, turns);
 }
 
-/* `serf query -rolling deploy-web` replaces the release too, but its payload may be a secret. A
- * deploy needs a handler that names the query, or one that merely logs events would pass for it. */
-static void start_turn(struct agent *agent, struct service_turns *turns, const struct effect *query,
-                       bool is_deploy)
+static bool is_named_by_a_handler(const struct agent *agent, const struct effect *query)
 {
     const struct event_key key = event_key_of(query);
+    return event_handlers_interest(agent->handlers, &key) == INTEREST_BY_NAME ||
+           interest_of_clients(agent, &key) == INTEREST_BY_NAME;
+}
+
+/* The names of services ignore case, but those of queries do not. Unless a handler has the user's
+ * spelling, this tries that of the service's tag, and then lower case. `name` gets the new text. */
+static void respell_deploy(const struct agent *agent, const char *service, struct effect *query,
+                           struct buffer *name)
+{
+    struct service instance;
+    if (is_named_by_a_handler(agent, query) || !find_instance(agent, span_text(service), &instance))
+        return;
+    buffer_printf(name, DEPLOY_QUERY_PREFIX "%.*s", SPAN_PRINT(instance.name));
+    query->query.name = buffer_span(name);
+    if (!is_named_by_a_handler(agent, query))
+        for (size_t i = 0; i < name->size; i++)
+            name->data[i] = ascii_lower(name->data[i]);
+}
+
+/* `serf query -rolling deploy-web` replaces the release too. A deploy needs a handler that names
+ * the query, or one that merely logs events would pass for it. */
+static void start_turn(struct agent *agent, struct service_turns *turns,
+                       const struct effect *received, const struct turn_request *request)
+{
+    struct effect query = *received;
     struct span service;
-    bool installs = span_cut_start(key.name, DEPLOY_QUERY_PREFIX, &service) &&
-                    service_name_equal(service, span_text(turns->service)) &&
-                    (event_handlers_interest(agent->handlers, &key) == INTEREST_BY_NAME ||
-                     interest_of_clients(agent, &key) == INTEREST_BY_NAME);
+    BUFFER(name, TURN_REQUEST_SIZE_MAX);
+    bool replaces_release = span_cut_start(query.query.name, DEPLOY_QUERY_PREFIX, &service) &&
+                            service_name_equal(service, span_text(turns->service));
+    if (replaces_release && request->deploy)
+        respell_deploy(agent, turns->service, &query, &name);
     if (turns->event)
         handler_event_release(turns->event);
     turns->event = NULL;
     turns->query = 0;
-    *turns->version = '\0';
-    if (installs && is_deploy && release_version_is_valid(query->query.payload))
-        snprintf(turns->version, sizeof turns->version, "%.*s", SPAN_PRINT(query->query.payload));
-    if (installs)
-        remove_version_and_run(turns, query);
-    else if (!is_deploy)
-        run_handlers(agent, turns, query);
+    turns->is_installing = false;
+    turns->installation = installation_of(request, query.query.payload);
+    if (replaces_release && is_named_by_a_handler(agent, &query))
+        start_deploy(turns, &query);
+    else if (!request->deploy)
+        run_handlers(agent, turns, &query);
 }
 
 static void record_progress(struct agent *agent, const struct turn_request *request)
@@ -340,8 +385,11 @@ void agent_handle_turn(struct agent *agent, const struct effect *query)
     if (!turns)
         return;
     follow_client(turns);
-    if (span_equal_text(query->query.name, SERF_PING_QUERY))
+    bool is_poll = span_equal_text(query->query.name, SERF_PING_QUERY);
+    if (is_poll && request.yields && is_busy(turns, &request))
+        request.rank = request.trial = 0;
+    if (is_poll)
         answer_poll(agent, turns, &request, query->query.query, query->query.source);
     else if (turn_record_start(&turns->record, &request, is_running(agent, turns)))
-        start_turn(agent, turns, query, request.deploy);
+        start_turn(agent, turns, query, &request);
 }

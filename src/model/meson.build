@@ -1,4 +1,5 @@
 model_sources = files(
+  'deploy_stamp.c',
   'finding_kinds.c',
   'job_tags.c',
   'release_version.c',

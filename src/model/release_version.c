@@ -14,6 +14,14 @@ bool release_version_is_valid(struct span version)
     return true;
 }
 
+void release_version_copy(char copy[RELEASE_VERSION_SIZE_MAX + 1], struct span version)
+{
+    size_t size = release_version_is_valid(version) ? version.size : 0;
+    if (size > 0)
+        memcpy(copy, version.data, size);
+    copy[size] = '\0';
+}
+
 bool deploy_tag_parse(struct span key, struct span *service)
 {
     struct span without_id = span_trim_end(span_trim_end(key, "0123456789abcdef"), ":");

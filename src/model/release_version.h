@@ -26,6 +26,9 @@ bool release_version_is_valid(struct span version);
     "use up to 64 letters, digits and the characters . _ + -, starting with a letter or digit, "   \
     "and without two dots in a row"
 
+/* Stores a version that a peer has sent as a C string, which is empty unless it is valid. */
+void release_version_copy(char copy[RELEASE_VERSION_SIZE_MAX + 1], struct span version);
+
 /* Returns whether `key` is that of a deploy's tag, and if so, points `service` into it. */
 bool deploy_tag_parse(struct span key, struct span *service);
 

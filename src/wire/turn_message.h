@@ -21,9 +21,17 @@ struct turn_request {
     uint64_t agent, owner;
     bool deploy; /* the payload is a version, which the agent publishes if the handlers succeed */
 
+    /* A start gives the instance this stamp (deploy_stamp.h) if the handlers succeed, and with
+     * `complete` also its mark. A poll with `complete` marks an instance that has the stamp and
+     * `version`. */
+    uint64_t stamp;
+    bool complete;
+    struct span version;
+
     /* For a poll. */
     uint64_t trial; /* a higher number than the last one starts a trial of the checks */
     bool repeat;    /* send the response or exit status of this rollout's turn again */
+    bool yields;    /* ignore the rank and the trial if the instance is `busy` */
 
     /* Instead of a poll, the rollout's own agent gets entries for its history. */
     struct span query, note;
@@ -50,7 +58,25 @@ struct turn_report {
     /* The member of the rollout with the highest rank. That rollout itself is told the member of the
      * one that it has displaced, once that has shown that it was still running. */
     struct span rival;
+
+    /* From here on, an agent before 0.10.0 reports nothing. */
+    bool busy;       /* another rollout has just polled the instance, so it has not ended */
+    bool redirected; /* a check has passed on a redirect */
+    bool misplaced;  /* the service passes its checks, but does not listen where it is published */
+    struct span version;          /* that is installed, even if the tags have no space for it */
+    struct span complete_version; /* that belongs to the stamp, if that is marked as complete */
+    uint64_t stamp;
+    bool saves_stamps;
+    bool saving; /* a version or a stamp is still being written to the disk */
+    bool outdated;
 };
+
+/* Returns the report without the texts that it borrows, so that it can be kept. */
+static inline struct turn_report turn_report_without_texts(struct turn_report report)
+{
+    report.reason = report.rival = report.version = report.complete_version = SPAN_EMPTY;
+    return report;
+}
 
 extern const struct msgpack_structure turn_request_structure, turn_report_structure;
 

@@ -216,15 +216,39 @@ static void add_deploys(struct builder *builder, const struct member_view *membe
     }
 }
 
+/* Returns the size of a string in the tags. Serf's msgpack has no header of two bytes. */
+static size_t encoded_size(size_t size)
+{
+    return size + (size < 32 ? 1 : 3);
+}
+
+/* Stamps give way to versions, so their space counts as free. */
+static size_t space_for_versions(const struct member_view *member)
+{
+    struct tag_reader tags = member_health_of_view(member).tags;
+    struct span key, value;
+    size_t size = 0, count = 0;
+    while (tag_reader_next(&tags, &key, &value))
+        if (!span_starts_with(key, STAMP_TAG_PREFIX)) {
+            size += encoded_size(key.size) + encoded_size(value.size);
+            count++;
+        }
+    size += 1 + (count + 1 < 16 ? 1 : 3); /* the magic byte, and the header of the map */
+    return size < META_SIZE_MAX ? META_SIZE_MAX - size : 0;
+}
+
 static void add_member(struct builder *builder, const struct member_view *member)
 {
     struct member_health health = member_health_of_view(member);
     struct service_instance instance = {
         .member = member->name, .machine_in_maintenance = health.state == HEALTH_MAINTENANCE};
+    instance.tag_space = space_for_versions(member);
     add_instance(builder, member, instance, health.state, health.fitness);
     for (struct service service; member_health_next_service(&health, &service);) {
         instance.service = service.name;
-        instance.version = version_of_view(member, &service);
+        const struct published_release release = release_of_view(member, &service);
+        instance.version = release.version;
+        instance.outdated = release.tag.outdated && member->status == STATUS_ALIVE;
         add_instance(builder, member, instance, service.state, service.fitness);
     }
     if (member->status == STATUS_ALIVE)
@@ -324,6 +348,8 @@ static struct service_count count_service(const struct census_input *input,
     for (; first < end && service_name_equal(first->service, service.name); first++) {
         counts[first->state]++;
         service.instance_count++;
+        if (service_instance_is_live(first) && first->version.size > service.longest_version)
+            service.longest_version = first->version.size;
     }
     uint32_t running = counts[INSTANCE_HEALTHY] + counts[INSTANCE_UNHEALTHY] +
                        counts[INSTANCE_STARTING] + counts[INSTANCE_STANDBY] +
@@ -404,4 +430,44 @@ void service_census_fini(struct service_census *census)
     free(census->deploys);
     free(census->records);
     *census = (struct service_census){0};
+}
+
+/* --- versions --- */
+
+bool service_instance_is_live(const struct service_instance *instance)
+{
+    return instance->state != INSTANCE_DOWN && instance->state != INSTANCE_LEFT &&
+           instance->state != INSTANCE_RETIRED && instance->state != INSTANCE_MISSING;
+}
+
+bool service_instance_lacks_tag_space(const struct service_count *service,
+                                      const struct service_instance *instance)
+{
+    size_t needed = encoded_size(strlen(VERSION_TAG_PREFIX) + instance->service.size) +
+                    encoded_size(service->longest_version);
+    return instance->version.size == 0 && service->longest_version > 0 &&
+           instance->tag_space < needed;
+}
+
+bool service_is_being_deployed(const struct service_census *census, struct span service)
+{
+    for (size_t i = 0; i < census->deploy_count; i++)
+        if (service_name_equal(census->deploys[i].service, service))
+            return true;
+    return false;
+}
+
+bool has_mixed_versions(const struct service_census *census, const struct service_count *service)
+{
+    const struct service_instance *previous = NULL;
+    for (size_t i = 0; i < service->instance_count; i++) {
+        const struct service_instance *instance = &service->instances[i];
+        if (!service_instance_is_live(instance) ||
+            service_instance_lacks_tag_space(service, instance))
+            continue;
+        if (previous && !span_equal(previous->version, instance->version))
+            return !service_is_being_deployed(census, service->name);
+        previous = instance;
+    }
+    return false;
 }

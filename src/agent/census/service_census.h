@@ -50,6 +50,8 @@ enum instance_state {
 struct service_instance {
     struct span service, member;
     struct span version; /* that `serf deploy` has installed, or empty */
+    size_t tag_space;    /* the bytes that its member's tags have left for a missing version */
+    bool outdated;       /* its member is alive, and says that it has missed a deploy */
     enum instance_state state;
     bool machine_in_maintenance; /* as opposed to the service alone */
     uint64_t age; /* nanoseconds since its member left, or at most since its maintenance began */
@@ -73,10 +75,11 @@ struct service_count {
     struct span name; /* as the expectation spells it, or else the first member by name */
     enum service_condition condition;
     uint32_t counts[INSTANCE_STATES];
-    uint32_t total;       /* all but those in maintenance */
-    uint32_t expected;    /* or 0 */
-    uint64_t down_since;  /* when it was first seen as SERVICE_DOWN; otherwise 0 */
-    uint64_t short_since; /* when it was first seen with fewer instances than expected, or 0 */
+    uint32_t total;         /* all but those in maintenance */
+    uint32_t expected;      /* or 0 */
+    size_t longest_version; /* of a live instance, in bytes */
+    uint64_t down_since;    /* when it was first seen as SERVICE_DOWN; otherwise 0 */
+    uint64_t short_since;   /* when it was first seen with fewer instances than expected, or 0 */
     /* Sorted by member. Those that have left are included even if they are not counted. */
     const struct service_instance *instances;
     size_t instance_count;
@@ -123,6 +126,19 @@ void service_census_fini(struct service_census *census);
  * given up on it. That ends when it passes its checks, or after SERVICE_START_GRACE_NS. */
 void service_census_deny_grace(struct service_census *census, struct span service,
                                struct span member, uint64_t now);
+
+/* Returns whether the instance's member is alive, so that a deploy can reach it. */
+bool service_instance_is_live(const struct service_instance *instance);
+
+/* Returns whether the instance has no version, and no space in its tags for one like its peers'. */
+bool service_instance_lacks_tag_space(const struct service_count *service,
+                                      const struct service_instance *instance);
+
+bool service_is_being_deployed(const struct service_census *census, struct span service);
+
+/* Returns whether the live instances differ although no deploy is running. An instance without a
+ * version differs from one that has one, unless it lacks the space to publish it. */
+bool has_mixed_versions(const struct service_census *census, const struct service_count *service);
 
 /* Returns the local check that explains why an instance on this member is unhealthy, or NULL. An
  * empty `service` stands for the machine. */

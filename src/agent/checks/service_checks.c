@@ -12,6 +12,7 @@
 
 #include "check_trial.h"
 #include "command_check.h"
+#include "deploy_stamp.h"
 #include "network_check.h"
 #include "service_tags.h"
 #include "socket_address.h"
@@ -263,17 +264,16 @@ static void run_release_check(struct check *check)
 {
     const struct checks_config *config = &check->checks->config;
     const char *service = check->status->service;
-    enum release_state state =
-        config->release_state ? config->release_state(config->context, service) : RELEASE_CURRENT;
+    enum release_state state = config->release_state(config->context, service);
     BUFFER(reason, TEXT_SIZE_MAX);
     if (state == RELEASE_UNKNOWN) {
         loop_timer_set(&check->timer, loop_now() + UNKNOWN_RETRY_NS);
         return;
     }
-    buffer_printf(
-        &reason,
-        "the instance is outdated, because it missed a deploy; run `serf deploy -catch-up %s`",
-        service);
+    buffer_printf(&reason,
+                  "the instance is outdated, because it missed a deploy; run `" CATCH_UP_COMMAND
+                  " %s`",
+                  service);
     check->run_began = loop_now();
     on_result(check, &(struct check_result){.passed = state == RELEASE_CURRENT,
                                             .reason = buffer_text(&reason)});
@@ -644,6 +644,9 @@ static unsigned relevance(const struct check *check, uint64_t since)
     bool is_failing = !status->passing && status->has_result && *status->reason;
     if (status->discovery_only)
         return is_failing;
+    /* A failed script leaves an instance outdated, but that is not why it has failed. */
+    if (check->spec->role == CHECK_CURRENT_RELEASE)
+        return is_failing ? 2 : 0;
     if (is_failing)
         return 4;
     if (check->failed_at > since)

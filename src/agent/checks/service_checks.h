@@ -34,7 +34,7 @@ struct checks_config {
     bool watch_ports;
     /* Required with watch_ports, or with a strict service. */
     struct member_addresses (*addresses)(void *context);
-    /* For the check CURRENT_RELEASE_CHECK of a strict service. Without it, that check passes. */
+    /* Required with a strict service, for its check CURRENT_RELEASE_CHECK. */
     enum release_state (*release_state)(void *context, const char *service);
 };
 

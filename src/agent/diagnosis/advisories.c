@@ -1,8 +1,6 @@
 /* Writes the advisories as JSON, for the agent's own report and for `serf status -all`. */
 #include "advisories.h"
 
-#include "version_report.h"
-
 struct output {
     struct json_writer *json;
     size_t size_max;
@@ -105,6 +103,29 @@ static void write_mixed_versions(struct output *output, const struct service_cen
     end_section(&section);
 }
 
+static bool is_outdated(const struct deployed_release *release)
+{
+    return release->outdated;
+}
+
+static bool lacks_space(const struct deployed_release *release)
+{
+    return release->lacks_space;
+}
+
+static void write_releases(struct output *output, const struct local_health *local, const char *key,
+                           bool (*test)(const struct deployed_release *))
+{
+    struct section section = {.output = output, .key = key};
+    for (size_t i = 0; i < local->release_count; i++) {
+        if (!test(&local->releases[i]))
+            continue;
+        json_write_text(begin_entry(&section), local->releases[i].service);
+        end_entry(&section);
+    }
+    end_section(&section);
+}
+
 size_t advisories_write_json(const struct serf *serf, const struct local_health *local,
                              const struct service_census *census, uint64_t now, size_t size_max,
                              struct json_writer *json)
@@ -116,5 +137,7 @@ size_t advisories_write_json(const struct serf *serf, const struct local_health 
     write_misplaced_listeners(&output, local->misplaced_listeners);
     write_awaiting_restart(&output, local->awaiting_restart);
     write_mixed_versions(&output, census);
+    write_releases(&output, local, "outdated", is_outdated);
+    write_releases(&output, local, "full_tags", lacks_space);
     return output.omitted;
 }

@@ -4,6 +4,7 @@
 
 #include "address_doubt.h"
 #include "check_status.h"
+#include "deployed_release.h"
 #include "findings.h"
 #include "job_census.h"
 #include "member_history.h"
@@ -26,9 +27,11 @@ struct local_health {
     /* The settings expect_services and expect_jobs, or NULL for one that is not set. */
     const struct text_map *expected_services;
     const struct text_list *expected_jobs;
-    /* For the advisories. Both are borrowed. */
+    /* For the advisories. All are borrowed. */
     struct misplaced_listeners misplaced_listeners;
     struct text_list awaiting_restart;
+    const struct deployed_release *releases;
+    size_t release_count;
 };
 
 /* How long lost user events are reported after the last of them. */

@@ -1,8 +1,8 @@
 /* Compares two encoded sets of tags. They have at most 512 bytes, so a linear search will do. */
 #include "tag_changes.h"
 
+#include "deploy_stamp.h"
 #include "job_tags.h"
-#include "release_version.h"
 #include "service_tags.h"
 
 /* Returns false if there is no such tag, which tag_find cannot tell from an empty value. */
@@ -138,6 +138,11 @@ static bool describe_service(struct buffer *out, const struct change *change)
     return true;
 }
 
+static bool says_outdated(const struct span *value)
+{
+    return value && stamp_tag_parse(*value).outdated;
+}
+
 static bool describe_deploy(struct buffer *out, const struct change *change)
 {
     struct span service;
@@ -146,6 +151,11 @@ static bool describe_deploy(struct buffer *out, const struct change *change)
         buffer_printf(next_item(out), "%s deploying %.*s %.*s",
                       change->after ? "began" : "is no longer", SPAN_PRINT(service),
                       SPAN_PRINT(*version));
+        return true;
+    }
+    if (span_cut_start(change->key, STAMP_TAG_PREFIX, &service)) {
+        if (says_outdated(change->after) && !says_outdated(change->before))
+            buffer_printf(next_item(out), "has missed a deploy of %.*s", SPAN_PRINT(service));
         return true;
     }
     if (!span_cut_start(change->key, VERSION_TAG_PREFIX, &service))

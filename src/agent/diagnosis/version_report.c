@@ -2,6 +2,7 @@
  * reach the others. */
 #include "version_report.h"
 
+#include "deploy_stamp.h"
 #include "plural.h"
 #include "service_tags.h"
 
@@ -19,8 +20,7 @@ struct version_groups {
 static void add_instance(struct version_groups *groups, const struct service_instance *instance)
 {
     size_t i = 0;
-    if (instance->state == INSTANCE_DOWN || instance->state == INSTANCE_LEFT ||
-        instance->state == INSTANCE_RETIRED || instance->state == INSTANCE_MISSING)
+    if (!service_instance_is_live(instance))
         return;
     while (i < groups->count && i < VERSIONS_REPORTED_MAX &&
            !span_equal(groups->items[i].version, instance->version))
@@ -77,17 +77,50 @@ static struct version_groups group_instances(const struct service_count *service
     return groups;
 }
 
-static bool is_being_deployed(const struct service_census *census, struct span service)
+typedef bool instance_test(const struct service_count *service,
+                           const struct service_instance *instance);
+
+static bool is_outdated(const struct service_count *service,
+                        const struct service_instance *instance)
 {
-    for (size_t i = 0; i < census->deploy_count; i++)
-        if (service_name_equal(census->deploys[i].service, service))
-            return true;
-    return false;
+    (void)service;
+    return instance->outdated;
 }
 
-bool has_mixed_versions(const struct service_census *census, const struct service_count *service)
+/* Writes an array of the members whose live instance passes the test, and lists them in `names`.
+ * Writes nothing and returns false if there are none. */
+static bool write_members(const struct service_count *service, instance_test *test, const char *key,
+                          struct json_writer *json, struct buffer *names)
 {
-    return group_instances(service).count > 1 && !is_being_deployed(census, service->name);
+    size_t count = 0;
+    for (size_t i = 0; i < service->instance_count; i++) {
+        const struct service_instance *instance = &service->instances[i];
+        if (!service_instance_is_live(instance) || !test(service, instance) ||
+            ++count > MEMBERS_NAMED_MAX)
+            continue;
+        if (count == 1) {
+            json_key(json, key);
+            json_begin_array(json);
+        }
+        json_write_string(json, instance->member);
+        buffer_printf(names, "%s%.*s", count > 1 ? ", " : "", SPAN_PRINT(instance->member));
+    }
+    if (count > MEMBERS_NAMED_MAX)
+        buffer_printf(names, " and %zu more", count - MEMBERS_NAMED_MAX);
+    if (count > 0)
+        json_end_array(json);
+    return count > 0;
+}
+
+static bool write_outdated(const struct service_count *service, struct json_writer *json)
+{
+    BUFFER(detail, SUMMARY_SIZE_MAX);
+    if (!write_members(service, is_outdated, "outdated", json, &detail))
+        return false;
+    buffer_printf(&detail, " missed a deploy; run: " CATCH_UP_COMMAND " %.*s",
+                  SPAN_PRINT(service->name));
+    json_field_string(json, "outdated_detail", buffer_span(&detail));
+    return true;
 }
 
 void version_report_write(const struct service_census *census, const struct service_count *service,
@@ -95,10 +128,15 @@ void version_report_write(const struct service_census *census, const struct serv
 {
     const struct version_groups groups = group_instances(service);
     BUFFER(summary, SUMMARY_SIZE_MAX);
-    if (groups.count <= 1 && groups.items[0].version.size == 0 &&
-        !is_being_deployed(census, service->name))
+    BUFFER(full, SUMMARY_SIZE_MAX);
+    bool has_outdated = write_outdated(service, json);
+    if (!has_outdated && groups.count <= 1 && groups.items[0].version.size == 0 &&
+        !service_is_being_deployed(census, service->name))
         return;
     write_versions(&groups, json, &summary);
+    if (write_members(service, service_instance_lacks_tag_space, "full_tags", json, &full))
+        buffer_printf(&summary, "; the tags of %s have no space for the version",
+                      buffer_text(&full));
     json_field_string(json, "version_detail", buffer_span(&summary));
     json_field_bool(json, "mixed_versions", has_mixed_versions(census, service));
     write_deploys(census, service->name, json);

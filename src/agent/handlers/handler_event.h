@@ -29,6 +29,7 @@ struct handler_event {
     /* For the turn of a rollout, which is answered only when its deciding runs have ended. */
     bool is_turn;
     enum event_interest deciders; /* the handlers with this interest decide it */
+    uint64_t exceeded_limit;      /* the handler_timeout that has stopped one of them, or 0 */
     size_t deciding_runs;         /* that have not ended */
 
     /* For user events. */

@@ -35,6 +35,8 @@ static void on_overdue(void *context)
     agent_log_printf(process->shared->config.log, LOG_LEVEL_WARN,
                      "agent: Script '%s' runs longer than handler_timeout (%s), stopping it",
                      process->script, DURATION_TEXT((int64_t)process->time_limit));
+    if (process->event->is_turn && handler_decides(process->handler, process->event))
+        process->event->exceeded_limit = process->time_limit;
 }
 
 static void respond(struct handler_process *process, struct span output)
@@ -47,13 +49,29 @@ static void respond(struct handler_process *process, struct span output)
                          SPAN_PRINT(buffer_span(&process->event->name)), buffer_text(&error));
 }
 
+/* An exit status does not show that the agent itself has stopped the handler. The line about that
+ * comes last, because only the end of a long output is sent. */
+static void report_status(const struct handler_context *shared, const struct handler_event *event)
+{
+    BUFFER(output, MASKED_SIZE_MAX);
+    if (event->status == 0 || !shared->hide_failed_output)
+        buffer_append_span(&output, buffer_span(&event->output));
+    bool is_mid_line = output.size > 0 && !span_ends_with(buffer_span(&output), "\n");
+    if (event->status != 0 && event->exceeded_limit != 0)
+        buffer_printf(
+            &output,
+            "%sThe agent stopped the handler after %s; if it needs longer, raise handler_timeout\n",
+            is_mid_line ? "\n" : "", DURATION_TEXT((int64_t)event->exceeded_limit));
+    shared->config.report_status(shared->config.context, event->query, event->status,
+                                 buffer_span(&output));
+}
+
 /* Responds with the output of a successful handler. The exit status is reported only after the
  * query's last handler, because a later one may still produce a response. A rollout takes a
  * response for success, so in a turn that waits for the last handler too. */
 static void take_query_result(struct handler_process *process,
                               const struct invocation_result *result)
 {
-    const struct event_handlers_config *config = &process->shared->config;
     struct handler_event *event = process->event;
     if (event->is_turn && !handler_decides(process->handler, event))
         return;
@@ -69,9 +87,7 @@ static void take_query_result(struct handler_process *process,
         return;
     if (event->is_turn && event->status == 0 && event->output.size > 0)
         respond(process, buffer_span(&event->output));
-    bool hidden = event->status != 0 && process->shared->hide_failed_output;
-    config->report_status(config->context, event->query, event->status,
-                          hidden ? SPAN_EMPTY : buffer_span(&event->output));
+    report_status(process->shared, event);
 }
 
 static void log_failure(const struct event_handlers_config *config, const char *script,

@@ -213,16 +213,48 @@ static void write_maintenance(struct page *page, const struct local_services *lo
 
 /* --- the services and jobs of the cluster --- */
 
+typedef uint32_t service_gauge(const struct service_census *census,
+                               const struct service_count *service);
+
+static uint32_t count_instances(const struct service_census *census,
+                                const struct service_count *service)
+{
+    (void)census;
+    return service->total;
+}
+
+static uint32_t count_healthy(const struct service_census *census,
+                              const struct service_count *service)
+{
+    (void)census;
+    return service->counts[INSTANCE_HEALTHY];
+}
+
+static uint32_t count_outdated(const struct service_census *census,
+                               const struct service_count *service)
+{
+    uint32_t count = 0;
+    (void)census;
+    for (size_t i = 0; i < service->instance_count; i++)
+        count +=
+            service->instances[i].outdated && service->instances[i].state != INSTANCE_MAINTENANCE;
+    return count;
+}
+
+static uint32_t is_mixed(const struct service_census *census, const struct service_count *service)
+{
+    return has_mixed_versions(census, service);
+}
+
 static void write_service_gauge(struct page *page, const struct service_census *census,
-                                const char *name, const char *help, bool only_healthy)
+                                const char *name, const char *help, service_gauge *value)
 {
     for (size_t i = 0; census && i < census->service_count && i < SERVICES_REPORTED_MAX; i++) {
         const struct service_count *service = &census->services[i];
         write_metadata(page, name, help, "gauge");
         buffer_printf(page->out, "%s{service=", name);
         write_label(page->out, service->name);
-        buffer_printf(page->out, "} %" PRIu32 "\n",
-                      only_healthy ? service->counts[INSTANCE_HEALTHY] : service->total);
+        buffer_printf(page->out, "} %" PRIu32 "\n", value(census, service));
     }
 }
 
@@ -231,9 +263,17 @@ static void write_services(struct page *page, const struct service_census *censu
     write_service_gauge(page, census, "serf_service_instances",
                         "Instances of each service in the cluster, except those in maintenance; "
                         "includes expected ones that are missing.",
-                        false);
+                        count_instances);
     write_service_gauge(page, census, "serf_service_healthy_instances",
-                        "Healthy instances of each service in the cluster.", true);
+                        "Healthy instances of each service in the cluster.", count_healthy);
+    write_service_gauge(
+        page, census, "serf_service_outdated_instances",
+        "Instances of each service that have missed a deploy, except those in maintenance.",
+        count_outdated);
+    write_service_gauge(
+        page, census, "serf_service_mixed_versions",
+        "1 while the instances of this service have different versions, and no deploy is running.",
+        is_mixed);
 }
 
 /* The label is not "job", which Prometheus sets to the name of the scrape. */

@@ -109,29 +109,53 @@ static bool mark_machine_in_maintenance(const struct agent_tags *tags, struct te
                          spare < REASON_TAG_SIZE_MAX ? spare : REASON_TAG_SIZE_MAX));
 }
 
-/* Versions get only the space that is left, so they never keep another tag from fitting. */
-static bool add_versions(const struct agent_tags *tags, struct text_map *map)
+/* Returns false if the tag does not fit. */
+static bool add_release_tag(const struct agent_tags *tags, struct text_map *map, const char *prefix,
+                            const char *service, const char *value)
 {
-    const struct text_map *versions = &tags->versions->by_service;
+    BUFFER(key, 2 * META_SIZE_MAX);
+    BUFFER(meta, META_SIZE_MAX);
+    if (!buffer_printf(&key, "%s%s", prefix, service) ||
+        !text_map_set(map, buffer_span(&key), span_text(value)))
+        return false;
+    if (encode(tags, map, &meta))
+        return true;
+    text_map_remove(map, buffer_span(&key));
+    return false;
+}
+
+/* Versions get only the space that is left, and stamps what is left after that, so they never keep
+ * another tag from fitting. */
+static void add_releases(const struct agent_tags *tags, struct text_map *map)
+{
     deployed_versions_prune(tags->versions, map);
-    for (size_t i = 0; i < versions->count; i++) {
-        BUFFER(key, 2 * META_SIZE_MAX);
-        BUFFER(meta, META_SIZE_MAX);
-        if (!buffer_printf(&key, VERSION_TAG_PREFIX "%s", versions->pairs[i].key) ||
-            !text_map_set(map, buffer_span(&key), span_text(versions->pairs[i].value)))
-            return false;
-        if (!encode(tags, map, &meta))
-            text_map_remove(map, buffer_span(&key));
+    for (size_t i = 0; i < tags->versions->count; i++) {
+        struct deployed_release *release = &tags->versions->releases[i];
+        release->lacks_space = false;
+        if (*release->version &&
+            !add_release_tag(tags, map, VERSION_TAG_PREFIX, release->service, release->version))
+            release->lacks_space = true;
     }
-    return true;
+    for (size_t i = 0; i < tags->versions->count; i++) {
+        struct deployed_release *release = &tags->versions->releases[i];
+        const struct stamp_tag tag = {release->stamp, *release->complete_version != '\0',
+                                      release->outdated};
+        char value[STAMP_TAG_VALUE_SIZE];
+        if ((tag.stamp != 0 || tag.outdated) &&
+            !add_release_tag(tags, map, STAMP_TAG_PREFIX, release->service,
+                             stamp_tag_value(&tag, value)))
+            release->lacks_space = true;
+    }
 }
 
 /* Fills the empty `map` with all tags. Returns false if memory runs out. */
 static bool compose(const struct agent_tags *tags, struct text_map *map)
 {
-    return text_map_copy(map, &tags->own) && checks_add_tags(tags->checks, false, map) &&
-           mark_services_in_maintenance(tags, map) && mark_machine_in_maintenance(tags, map) &&
-           add_versions(tags, map);
+    if (!text_map_copy(map, &tags->own) || !checks_add_tags(tags->checks, false, map) ||
+        !mark_services_in_maintenance(tags, map) || !mark_machine_in_maintenance(tags, map))
+        return false;
+    add_releases(tags, map);
+    return true;
 }
 
 /* A held tag hides one with the same key only for a while, so the longer of the two has to fit. */
@@ -255,9 +279,14 @@ void agent_tags_replace(struct agent_tags *tags, struct text_map *map, node_done
     }
 }
 
+static bool is_release_tag(struct span key)
+{
+    return span_starts_with(key, VERSION_TAG_PREFIX) || span_starts_with(key, STAMP_TAG_PREFIX);
+}
+
 static bool is_maintained(const struct agent_tags *tags, struct span key)
 {
-    return span_equal_text(key, MAINTENANCE_TAG) || span_starts_with(key, VERSION_TAG_PREFIX) ||
+    return span_equal_text(key, MAINTENANCE_TAG) || is_release_tag(key) ||
            service_catalog_owns_tag(checks_catalog(tags->checks), key);
 }
 
@@ -273,7 +302,7 @@ static bool refuse_maintained(struct span key, struct buffer *error)
 {
     buffer_append_text(error, "The agent maintains the tag ");
     buffer_append_quoted(error, key);
-    if (span_starts_with(key, VERSION_TAG_PREFIX))
+    if (is_release_tag(key))
         return buffer_refuse(error, "; to change it, use `serf deploy`");
     return buffer_refuse(error, "; to take this machine or a service out of rotation, or to put it "
                                 "back, use `serf maint`");

@@ -1,17 +1,19 @@
-/* The version that `serf deploy` has last installed for each local service.
+/* The version that `serf deploy` has last installed for each local service, and its stamp.
  *
- * The versions have a file of their own next to the snapshot, which older agents ignore. They are
- * only information, so a change takes effect even if it cannot be saved, and a damaged file does not
- * keep the agent from starting. */
+ * They have a file of their own next to the snapshot. A full disk must not prevent a deploy, so a
+ * change takes effect even if it cannot be saved, and a damaged file does not keep the agent from
+ * starting. */
 #ifndef AGENT_DEPLOYED_VERSIONS_H
 #define AGENT_DEPLOYED_VERSIONS_H
 
+#include "deployed_release.h"
 #include "state_file.h"
 
 struct deployed_versions {
-    struct text_map by_service; /* under the name that the service's tag has */
-    char *path;                 /* owned; NULL if the versions last only until the agent exits */
-    struct state_file *file;    /* NULL without a path, and with -check-config */
+    struct deployed_release *releases; /* owned; sorted by service */
+    size_t count;
+    char *path;              /* owned; NULL if the versions last only until the agent exits */
+    struct state_file *file; /* NULL without a path, and with -check-config */
 };
 
 /* Loads the saved versions into a zeroed struct, which must not move afterward. Returns false if
@@ -22,10 +24,14 @@ bool deployed_versions_init(struct deployed_versions *versions, struct loop *loo
 /* Waits for unsaved changes until `deadline` (loop_now time). Accepts a zeroed struct. */
 void deployed_versions_fini(struct deployed_versions *versions, uint64_t deadline);
 
-/* Sets a service's version, or forgets it if `version` is empty. Unless `done` is NULL, it is called
- * once the change is saved, or the disk has failed or is too slow; that may be before this returns. */
-void deployed_versions_set(struct deployed_versions *versions, struct span service,
-                           struct span version, node_done *done, void *context);
+/* Returns a copy of a service's release. That of a new instance has only the service's name. */
+struct deployed_release deployed_versions_get(const struct deployed_versions *versions,
+                                              struct span service);
+
+/* Replaces a service's release. Unless `done` is NULL, it is called once the change is saved, or the
+ * disk has failed or is too slow; that may be before this returns. */
+void deployed_versions_set(struct deployed_versions *versions,
+                           const struct deployed_release *release, node_done *done, void *context);
 
 /* Forgets the versions of services that `tags` does not declare. Anything may be installed while a
  * service is gone, so it comes back without a version. */

@@ -1,14 +1,20 @@
 /* `serf deploy`: a rollout of the query deploy-SERVICE, whose payload is the version. */
+#include "catch_up.h"
+#include "completion.h"
 #include "nearest_word.h"
 #include "release_version.h"
+#include "rollback_advice.h"
 #include "rolling_query.h"
 #include "rollout_flags.h"
 #include "rollout_text.h"
 #include "service_instance.h"
 #include "stop_signals.h"
+#include "unix_time.h"
+#include "words.h"
 
 static const char help[] =
     "Usage: serf deploy [options] SERVICE VERSION\n"
+    "       serf deploy -catch-up [options] SERVICE\n"
     "\n"
     "  Deploys a version to one instance of a service at a time, failing ones first,\n"
     "  and stops at the first failure. The first instance must keep passing its\n"
@@ -20,11 +26,14 @@ static const char help[] =
     "  serf deploy web v2\n"
     "  serf deploy -batch=25% web v2\n"
     "  serf deploy -node=web-1 -settle=10m web v2\n"
+    "  serf deploy -catch-up web\n"
     "\n"
     "Options:\n"
     "\n"
     "  -batch=1                  Deploy to this many instances together after the\n"
     "                            first one, or to a percentage such as 25%.\n"
+    "  -catch-up                 Deploy the last complete version to the instances\n"
+    "                            that missed it. Waits for a running deploy.\n"
     "  -format=text              Output format: text or json.\n"
     "  -min-healthy=1            Deploy to a healthy instance only if this many\n"
     "                            others are healthy. This can shrink a batch.\n"
@@ -46,12 +55,24 @@ struct deploy {
     const char *service, *version, *format;
     struct text_list nodes, tags;
     int64_t timeout, relay_factor;
+    bool catch_up;
 };
+
+static bool is_restricted(const struct deploy *deploy)
+{
+    return deploy->nodes.count > 0 || deploy->tags.count > 0;
+}
 
 /* --- output --- */
 
-static void print_output(void *progress, struct span from, struct span output)
+static FILE *progress_of(const struct deploy *deploy)
 {
+    return deploy->client.json_output ? stderr : stdout;
+}
+
+static void print_output(void *deploy, struct span from, struct span output)
+{
+    FILE *progress = progress_of(deploy);
     output = span_trim_end(output, "\r\n");
     if (output.size == 0)
         return;
@@ -60,11 +81,49 @@ static void print_output(void *progress, struct span from, struct span output)
     fputc('\n', progress);
 }
 
-/* The error of the rollout states the exit status. */
-static void on_status(void *progress, struct span from, uint8_t status, struct span output)
+/* The lines are indented, so that none can pass for one of this command's own. */
+static void print_failed_output(FILE *progress, struct span from, struct span output)
 {
-    (void)status;
-    print_output(progress, from, output);
+    put_text(progress, "Output from ", from, ":\n");
+    for (struct span line; take_line(&output, &line);) {
+        fputs("  ", progress);
+        put_lines(progress, span_trim_end(line, "\r"));
+        fputc('\n', progress);
+    }
+}
+
+/* The units of `serf setup` have the service's name in lower case. */
+static void print_journal_hint(FILE *progress, struct span from, const char *service)
+{
+    put_text(progress, "If serf setup runs the release script, read its output on ", from,
+             " with: sudo journalctl -eu serf-deploy@");
+    for (; *service; service++)
+        fputc(ascii_lower((uint8_t)*service), progress);
+    fputc('\n', progress);
+}
+
+/* The error of the rollout states the exit status. The shipped handler names the journal itself, but
+ * hide_failed_query_output leaves at most one line, which is the agent's. */
+static void on_status(void *context, struct span from, uint8_t status, struct span output)
+{
+    struct deploy *deploy = context;
+    output = span_trim_end(output, "\r\n");
+    if (status != 0 && span_contains(output, "\n")) {
+        print_failed_output(progress_of(deploy), from, output);
+        return;
+    }
+    print_output(deploy, from, output);
+    if (status != 0)
+        print_journal_hint(progress_of(deploy), from, deploy->service);
+}
+
+static void print_rollback(const struct deploy *deploy, const struct rollout *rollout)
+{
+    const struct stopped_deploy stopped = {rollout, deploy->service, deploy->version,
+                                           is_restricted(deploy)};
+    BUFFER(command, CLI_ERROR_SIZE_MAX);
+    if (rollback_append_command(&command, &stopped))
+        put_text(stderr, "To roll back, run: ", buffer_span(&command), "\n");
 }
 
 static void print_json(const struct rollout *rollout)
@@ -89,7 +148,7 @@ static bool validate(const struct deploy *deploy, struct buffer *error)
         return buffer_refuse(error, "-timeout must be between 0 and 1h");
     if ((uint64_t)deploy->relay_factor > UINT8_MAX)
         return buffer_refuse(error, "-relay-factor must be between 0 and 255");
-    if (release_version_is_valid(span_text(deploy->version)))
+    if (deploy->catch_up || release_version_is_valid(span_text(deploy->version)))
         return true;
     buffer_append_quoted(error, span_text(deploy->version));
     return buffer_refuse(error, " is not a valid version: " RELEASE_VERSION_RULE);
@@ -141,7 +200,7 @@ static void write_anchored(struct buffer *out, struct span filters)
     client_write_text_map(out, &map);
 }
 
-static bool roll(const struct deploy *deploy, struct span filters, struct rollout *rollout,
+static bool roll(struct deploy *deploy, struct span filters, struct rollout *rollout,
                  struct rpc_client *client, struct buffer *error)
 {
     char name[sizeof DEPLOY_QUERY_PREFIX + SERVICE_NAME_SIZE_MAX];
@@ -160,21 +219,42 @@ static bool roll(const struct deploy *deploy, struct span filters, struct rollou
                                     .relay_factor = (uint8_t)deploy->relay_factor,
                                     .request_ack = true,
                                     .statuses = true};
-    FILE *progress = deploy->client.json_output ? stderr : stdout;
     const struct query_observer observer = {
-        .context = progress, .response = print_output, .status = on_status};
+        .context = deploy, .response = print_output, .status = on_status};
     const struct rolling_query rolling = {&deploy->client, deploy->service, &query, &observer,
-                                          progress};
-    rollout->options = rollout_flags_options(&deploy->rollout, deploy->timeout);
-    rollout->options.is_deploy = true;
-    return rolling_query_run(&rolling, rollout, client, error);
+                                          progress_of(deploy)};
+    if (deploy->catch_up)
+        return catch_up_run(&rolling, rollout, client, error);
+    if (!rolling_query_run(&rolling, rollout, client, error)) {
+        print_rollback(deploy, rollout);
+        return false;
+    }
+    deploy_mark_complete(&rolling, rollout, is_restricted(deploy), client);
+    return true;
 }
 
-static int run_parsed(const struct deploy *deploy)
+static bool check_and_roll(struct deploy *deploy, struct span filters, struct rollout *rollout,
+                           struct rpc_client *client, struct buffer *error)
+{
+    rollout->options = rollout_flags_options(&deploy->rollout, deploy->timeout);
+    rollout->options.is_deploy = true;
+    rollout->options.unix_ms = unix_time_ms();
+    if (deploy->catch_up && !catch_up_await_cluster(client, rollout->options.timeout, error))
+        return false;
+    if (!check_service(deploy, client, error))
+        return false;
+    return roll(deploy, filters, rollout, client, error);
+}
+
+static int run_parsed(struct deploy *deploy)
 {
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(filters, RPC_REQUEST_SIZE_MAX);
-    if (!deploy->version || deploy->client.ignored)
+    if (deploy->catch_up && (!deploy->service || deploy->version))
+        return client_usage_error(
+            &deploy->client, &command_deploy,
+            "-catch-up takes a service and no version, as in: " CATCH_UP_COMMAND " web");
+    if (!deploy->catch_up && (!deploy->version || deploy->client.ignored))
         return client_usage_error(&deploy->client, &command_deploy,
                                   "Specify a service and a version, as in: serf deploy web v2");
     if (!validate(deploy, &error))
@@ -185,8 +265,7 @@ static int run_parsed(const struct deploy *deploy)
     SCOPED(rollout_fini) struct rollout rollout = {0};
     if (!client)
         return 1;
-    bool good = check_service(deploy, client, &error) &&
-                roll(deploy, buffer_span(&filters), &rollout, client, &error);
+    bool good = check_and_roll(deploy, buffer_span(&filters), &rollout, client, &error);
     if (deploy->client.json_output)
         print_json(&rollout);
     if (!good)
@@ -205,6 +284,7 @@ static int run(int argc, char **argv)
     const char *arguments[2];
     const struct flag flags[] = {
         ROLLOUT_FLAGS(&deploy.rollout),
+        {"catch-up", FLAG_BOOL, &deploy.catch_up, NULL},
         {"format", FLAG_STRING, &deploy.format, NULL},
         {"node", FLAG_LIST, &deploy.nodes, NULL},
         {"relay-factor", FLAG_INTEGER, &deploy.relay_factor, NULL},

@@ -51,6 +51,7 @@ struct driver {
     struct buffer wait;
     uint64_t print_wait_at;
     bool has_named_predecessor;
+    struct weak_checks warned;
 };
 
 /* --- inputs --- */
@@ -76,13 +77,15 @@ static bool read_list(struct driver *driver)
         const struct rpc_member *member = &members->list.members[i];
         if (!instance_find(member, driver->rolling->service, &service))
             continue;
-        bool machine_is_failing =
-            member_health_of_map(true, false, member->tags).state == HEALTH_FAILING;
-        const struct instance_view view = {.presence = presence_of(member),
-                                           .state = service.state,
-                                           .selected = members->states[i] == RESPONDER_PENDING,
-                                           .unreachable = member->unreachable,
-                                           .machine_is_failing = machine_is_failing};
+        const struct member_health health = member_health_of(member);
+        const struct published_release release = published_release_of(&health, service.name);
+        struct instance_view view = {.presence = presence_of(member),
+                                     .state = service.state,
+                                     .selected = members->states[i] == RESPONDER_PENDING,
+                                     .unreachable = member->unreachable,
+                                     .machine_is_failing = health.state == HEALTH_FAILING,
+                                     .stamp = release.tag.stamp};
+        release_version_copy(view.version, release.version);
         if (!rollout_list(driver->rollout, member->name, view))
             return buffer_refuse(driver->error, "out of memory");
     }
@@ -112,14 +115,12 @@ static void on_poll_record(void *context, uint64_t seq, struct span body)
          !rpc_read(record.payload, &turn_report_structure, &report) ||
          report.state > HEALTH_MAINTENANCE))
         return;
-    struct span rival = report.rival;
     bool had_ended = rollout_has_ended(driver->rollout);
-    report.rival = SPAN_EMPTY; /* The rollout keeps the report, and this is borrowed. */
     rollout_reported(driver->rollout, record.from, driver->polls[seq % POLLS_REMEMBERED].sent_at,
                      &report);
     driver->has_report |= report.agent != 0;
-    if (rival.size > 0 && !had_ended)
-        note_rival(driver, rival, report.rank);
+    if (report.rival.size > 0 && !had_ended)
+        note_rival(driver, report.rival, report.rank);
 }
 
 static void on_turn_record(void *context, uint64_t seq, struct span body)
@@ -210,6 +211,10 @@ static void announce_turn(struct driver *driver, const struct rollout_instance *
              "");
     fprintf(driver->rolling->progress, " (%zu of %zu)\n", turns,
             turns + rollout_count(driver->rollout, OUTCOME_UNTOUCHED));
+    if (driver->rollout->options.is_deploy && *instance->earlier.version) {
+        fprintf(driver->rolling->progress, "Replacing %s", instance->earlier.version);
+        put_text(driver->rolling->progress, " on ", instance->name, "\n");
+    }
 }
 
 /* The agent may have received an earlier copy after all, and would then answer that one. So a
@@ -359,20 +364,19 @@ static void print_outcomes(const struct driver *driver)
 
 /* --- the loop --- */
 
-/* A mistyped -node must not pass for a finished rollout. */
-static bool check_named_members(const struct driver *driver)
+bool rolling_query_check_nodes(const struct rolling_query *rolling,
+                               const struct responders *members, struct buffer *error)
 {
-    const struct responders *members = &driver->members;
     struct rpc_walker walker;
     struct service service;
     struct span name;
-    bool has_names = rpc_list_open(&walker, driver->rolling->query->filter_nodes);
+    bool has_names = rpc_list_open(&walker, rolling->query->filter_nodes);
     while (has_names && rpc_list_next(&walker, &name)) {
         size_t i = member_list_find(&members->list, name);
         if (i >= members->list.count || members->states[i] != RESPONDER_PENDING ||
-            !instance_find(&members->list.members[i], driver->rolling->service, &service))
-            return buffer_refuse(driver->error, "-node=%.*s selects no instance of %s",
-                                 SPAN_PRINT(name), driver->rolling->service);
+            !instance_find(&members->list.members[i], rolling->service, &service))
+            return buffer_refuse(error, "-node=%.*s selects no instance of %s", SPAN_PRINT(name),
+                                 rolling->service);
     }
     return true;
 }
@@ -390,7 +394,8 @@ static bool prepare(struct driver *driver)
         return buffer_refuse(driver->error, "the agent has not joined its cluster yet");
     driver->agent_name = view.name;
     view.name = NULL;
-    return read_list(driver) && check_named_members(driver);
+    return read_list(driver) &&
+           rolling_query_check_nodes(driver->rolling, &driver->members, driver->error);
 }
 
 static bool step(struct driver *driver)
@@ -403,6 +408,8 @@ static bool step(struct driver *driver)
     uint64_t now = loop_now();
     bool has_query = rollout_advance(driver->rollout, now, &query);
     finish_turns(driver);
+    if (driver->rollout->options.is_deploy)
+        rollout_warn_about_weak_checks(driver->rollout, driver->rolling->service, &driver->warned);
     if (!has_query)
         return true;
     return query.starts_turn ? send_start(driver, &query) : send_poll(driver, &query, now);

@@ -5,6 +5,7 @@
 
 #include "client_options.h"
 #include "query_run.h"
+#include "responders.h"
 #include "rollout.h"
 
 struct rolling_query {
@@ -20,5 +21,10 @@ struct rolling_query {
  * stop_signals_deliver after the last output. */
 bool rolling_query_run(const struct rolling_query *rolling, struct rollout *rollout,
                        struct rpc_client *client, struct buffer *error);
+
+/* Returns false with the reason in `error` if the query names a member that is no selected instance.
+ * A mistyped -node must not pass for a finished rollout. */
+bool rolling_query_check_nodes(const struct rolling_query *rolling,
+                               const struct responders *members, struct buffer *error);
 
 #endif

@@ -215,6 +215,23 @@ static void keep_reason(struct rollout_instance *instance, const struct turn_rep
         snprintf(instance->reason, sizeof instance->reason, "%.*s", SPAN_PRINT(report->reason));
 }
 
+/* An agent that reports no stamp may be one of 0.9.0, which has its version only in its tags. */
+static void keep_earlier_release(struct rollout_instance *instance,
+                                 const struct turn_report *report)
+{
+    bool is_reported = report->stamp != 0 || report->version.size > 0;
+    release_version_copy(instance->earlier.version,
+                         is_reported ? report->version : span_text(instance->view.version));
+    release_version_copy(instance->earlier.complete_version, report->complete_version);
+    instance->earlier.outdated = report->outdated;
+}
+
+static bool must_yield(const struct rollout *rollout, const struct turn_report *report)
+{
+    return rollout_is_catch_up(rollout) &&
+           (report->busy || report->stamp >= rollout->options.inherited_stamp);
+}
+
 void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled_at,
                       const struct turn_report *report)
 {
@@ -228,14 +245,17 @@ void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled
     keep_reason(instance, report);
     if (!instance_is_selected(instance))
         return;
+    if (instance->phase == TURN_PENDING)
+        keep_earlier_release(instance, report);
+    if (instance->phase == TURN_PENDING && must_yield(rollout, report))
+        set_status(rollout, ROLLOUT_SUPERSEDED, instance);
     /* A rank that was there before us is from an earlier rollout, and a new one from a later. */
     if (report->rank > rollout->rank && instance->heard_at == 0)
         outrank(rollout, report->rank);
     else if (report->rank > rollout->rank)
         set_status(rollout, ROLLOUT_SUPERSEDED, instance);
     const struct turn_report before = instance->report;
-    instance->report = *report;
-    instance->report.reason = SPAN_EMPTY; /* It was borrowed. */
+    instance->report = turn_report_without_texts(*report);
     instance->heard_at = polled_at;
     if (!is_in_doubt(report))
         instance->cleared_at = polled_at;
@@ -244,15 +264,35 @@ void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled
 
 /* --- running turns --- */
 
+/* By the first turn, any earlier rollout has ended, and the reports show the stamps that it left. */
+static uint64_t choose_stamp(const struct rollout *rollout)
+{
+    uint64_t highest = 0;
+    if (rollout_is_catch_up(rollout))
+        return rollout->options.inherited_stamp;
+    for (size_t i = 0; i < rollout->count; i++) {
+        const struct rollout_instance *instance = rollout->instances[i];
+        if (instance->view.stamp > highest)
+            highest = instance->view.stamp;
+        if (instance->report.stamp > highest)
+            highest = instance->report.stamp;
+    }
+    return deploy_stamp_next(rollout->options.unix_ms, highest);
+}
+
 static void begin_turn(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
 {
+    if (rollout->turns == 0 && rollout->options.is_deploy)
+        rollout->stamp = choose_stamp(rollout);
     instance->phase = TURN_RUNNING;
     instance->began_at = now;
     instance->before = instance->view;
     instance->holds_next_turn = rollout->options.has_settle || rollout->verified_at == 0;
     instance->request = (struct turn_request){.rollout = rollout->options.id,
                                               .agent = instance->report.agent,
-                                              .owner = instance->report.owner};
+                                              .owner = instance->report.owner,
+                                              .stamp = rollout->stamp,
+                                              .complete = rollout_is_catch_up(rollout)};
     rollout->batch.vacancies--;
     rollout->turns++;
     rollout->running++;
@@ -545,7 +585,8 @@ static struct turn_request poll_for(const struct rollout *rollout,
     return (struct turn_request){.rollout = rollout->options.id,
                                  .rank = rollout->rank,
                                  .trial = needs_trial ? instance->healthy_since : 0,
-                                 .repeat = instance->phase == TURN_RUNNING};
+                                 .repeat = instance->phase == TURN_RUNNING,
+                                 .yields = rollout_is_catch_up(rollout)};
 }
 
 /* Polls the instance that is most overdue, and those after it that are due for the same request. */

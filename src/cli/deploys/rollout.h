@@ -39,12 +39,15 @@
  * There is one exception to the rule about silence. An instance that gets no turn, because it is in
  * maintenance or not selected, is judged by its tags once it has not answered for 15 seconds.
  *
+ * A *catch-up* (catch_up.h) is the exception to promise 4: it never takes over. It ends as superseded
+ * if another rollout is at work on an instance that it has selected, or has already updated one.
+ *
  * A *legacy* agent (HashiCorp Serf, or cserf before 0.7.0) answers a poll with a mere ack. Its
  * instance is judged by its tags and the clock, and is queried only once. */
 #ifndef CLI_ROLLOUT_H
 #define CLI_ROLLOUT_H
 
-#include "service_tags.h"
+#include "deploy_stamp.h"
 #include "time_units.h"
 #include "turn_message.h"
 
@@ -73,7 +76,9 @@ struct rollout_options {
     uint64_t min_healthy;
     uint64_t batch; /* a number of instances, or with `batch_is_percent` up to 100; 0 means 1 */
     bool batch_is_percent, has_settle, no_skip;
-    bool is_deploy; /* for the driver and the messages; no decision depends on it */
+    bool is_deploy;           /* its turns carry a stamp */
+    uint64_t unix_ms;         /* for a deploy: the time of its start */
+    uint64_t inherited_stamp; /* for a catch-up: that of the complete deploy; otherwise 0 */
 };
 
 /* An instance is gone if its member is not listed, or no longer has the service. */
@@ -85,6 +90,14 @@ struct instance_view {
     enum health_state state;
     bool selected, unreachable;
     bool machine_is_failing; /* by its `health` tag, whatever the tag of the service says */
+    uint64_t stamp;
+    char version[RELEASE_VERSION_SIZE_MAX + 1]; /* empty if it is unknown */
+};
+
+/* What an instance had before its turn. The versions are as in struct turn_report. */
+struct earlier_release {
+    char version[RELEASE_VERSION_SIZE_MAX + 1], complete_version[RELEASE_VERSION_SIZE_MAX + 1];
+    bool outdated;
 };
 
 enum turn_phase {
@@ -131,8 +144,9 @@ struct rollout_instance {
     struct span name; /* owned */
     struct instance_view view;
     struct instance_view before; /* when its turn began */
-    struct turn_report report;   /* the latest, without its reason; zeroed for a legacy agent */
+    struct turn_report report;   /* the latest, without its texts; zeroed for a legacy agent */
     char reason[TURN_REASON_SIZE_MAX + 1]; /* why a check has failed, or empty; untrusted text */
+    struct earlier_release earlier;
     enum turn_phase phase;
     enum rollout_status failure; /* how it has failed, or 0 */
     struct turn_request request; /* that starts its turn */
@@ -163,6 +177,7 @@ struct rollout {
     const struct rollout_instance *subject; /* of `status`, or NULL */
     size_t turns;                           /* that have begun */
     size_t running;                         /* turns that have not finished */
+    uint64_t stamp;                         /* of a deploy, from its first turn on */
     uint64_t rank;
 
     struct rollout_batch {
@@ -212,6 +227,11 @@ bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query
 static inline bool rollout_has_ended(const struct rollout *rollout)
 {
     return rollout->status >= ROLLOUT_SUCCEEDED;
+}
+
+static inline bool rollout_is_catch_up(const struct rollout *rollout)
+{
+    return rollout->options.inherited_stamp != 0;
 }
 
 enum instance_outcome {

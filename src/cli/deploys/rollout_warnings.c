@@ -4,6 +4,10 @@
 #include "advice.h"
 #include "service_instance.h"
 
+#define STRICT_ADVICE                                                                              \
+    "to make that a failure, repeat \"serf setup service\" with -strict, or give the service "     \
+    "\"strict\": true"
+
 static void warn_about_filter(const struct responders *members, const char *service,
                               struct span key, struct span pattern)
 {
@@ -54,6 +58,26 @@ void rollout_warn_about_checks(const struct rollout *rollout, const char *servic
         advise("warning: no check could reveal a failure of %s on %.*s%s, so a broken release may "
                "go unnoticed; give the service a check without discovery_only",
                service, SPAN_PRINT(example), unchecked > 1 ? " and others" : "");
+}
+
+void rollout_warn_about_weak_checks(const struct rollout *rollout, const char *service,
+                                    struct weak_checks *warned)
+{
+    for (size_t i = 0; i < rollout->count; i++) {
+        const struct rollout_instance *instance = rollout->instances[i];
+        if (instance->phase < TURN_VERIFYING)
+            continue;
+        if (instance->report.redirected && !warned->redirect)
+            advise("warning: the check of %s on %.*s passes on a redirect, which a broken release "
+                   "would send too; " STRICT_ADVICE,
+                   service, SPAN_PRINT(instance->name));
+        if (instance->report.misplaced && !warned->listener)
+            advise("warning: %s on %.*s does not listen on its published address, but only on "
+                   "loopback or another one, so clients may be refused; " STRICT_ADVICE,
+                   service, SPAN_PRINT(instance->name));
+        warned->redirect |= instance->report.redirected;
+        warned->listener |= instance->report.misplaced;
+    }
 }
 
 void rollout_warn_about_versions(const struct rollout *rollout)

@@ -15,6 +15,16 @@ void rollout_warn_about_filters(const struct responders *members, const struct r
  * turn begins, because it needs the reports. An agent before 0.8.0 does not report this. */
 void rollout_warn_about_checks(const struct rollout *rollout, const char *service);
 
+struct weak_checks {
+    bool redirect, listener;
+};
+
+/* Warns if an instance has finished its turn as healthy, although it answers its check with a
+ * redirect, or does not listen where it is published. Each warning is given once: `warned` starts
+ * zeroed, and records them. */
+void rollout_warn_about_weak_checks(const struct rollout *rollout, const char *service,
+                                    struct weak_checks *warned);
+
 /* After a deploy, warns about the instances that are done, but do not publish their version. */
 void rollout_warn_about_versions(const struct rollout *rollout);
 

@@ -119,6 +119,18 @@ static void write_mixed_service(const struct group *group, struct styled_text *t
     styled_printf(text, STYLE_WARNING, "of %s; `serf status` lists them", group->subject);
 }
 
+static void write_outdated_service(const struct group *group, struct styled_text *text)
+{
+    styled_printf(text, STYLE_WARNING, "%s on ", group->subject);
+    write_reporters(group, text);
+}
+
+static void write_unpublished_service(const struct group *group, struct styled_text *text)
+{
+    styled_printf(text, STYLE_WARNING, "hide the release of %s on ", group->subject);
+    write_reporters(group, text);
+}
+
 static const struct advisory_kind {
     const char *key;                             /* of the array in a report */
     struct span (*subject)(const json_t *entry); /* a C string; empty if it is of another kind */
@@ -133,6 +145,8 @@ static const struct advisory_kind {
      MISPLACED_LISTENER_FIX},
     {"awaiting_restart", name_of, "Restart needed", write_setting, NULL},
     {"mixed_versions", name_of, "Mixed versions", write_mixed_service, MIXED_VERSIONS_FIX},
+    {"outdated", name_of, "Outdated", write_outdated_service, OUTDATED_FIX},
+    {"full_tags", name_of, "Full tags", write_unpublished_service, FULL_TAGS_FIX},
 };
 
 /* --- merging --- */

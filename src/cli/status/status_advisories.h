@@ -1,8 +1,9 @@
 /* Displays advisories: unreachable members, misplaced listeners, settings that await a restart, and
- * mixed versions. They never affect an exit status. Agents before 0.8.0 report none. */
+ * deployed versions. They never affect an exit status. Agents before 0.8.0 report none. */
 #ifndef CLI_STATUS_ADVISORIES_H
 #define CLI_STATUS_ADVISORIES_H
 
+#include "deploy_stamp.h"
 #include "styled_text.h"
 
 #include <jansson.h>
@@ -13,6 +14,11 @@
 #define MISPLACED_LISTENER_FIX                                                                     \
     "Make the service listen on its published address, unless NAT forwards that port."
 #define MIXED_VERSIONS_FIX "To bring all instances to one version, run: serf deploy SERVICE VERSION"
+#define OUTDATED_FIX                                                                               \
+    "To update the instances that missed a deploy, run: " CATCH_UP_COMMAND " SERVICE"
+#define FULL_TAGS_FIX                                                                              \
+    "A member's 512 bytes of tags have no space for all its versions and their stamps. Use "       \
+    "shorter versions, or remove other tags."
 
 /* Given the array "unreachable" of a report, or NULL, returns the seconds for which a member stays
  * held down. Returns 0 if it is not. */

@@ -155,6 +155,8 @@ void status_write_json(const struct status_report *report, const struct status_c
     write_unless_empty(&json, "misplaced_listeners", report->misplaced_listeners);
     write_unless_empty(&json, "awaiting_restart", report->awaiting_restart);
     write_unless_empty(&json, "mixed_versions", report->mixed_versions);
+    write_unless_empty(&json, "outdated", report->outdated);
+    write_unless_empty(&json, "full_tags", report->full_tags);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

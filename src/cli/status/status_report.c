@@ -69,6 +69,8 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     report->misplaced_listeners = json_incref(json_object_get(root, "misplaced_listeners"));
     report->awaiting_restart = json_incref(json_object_get(root, "awaiting_restart"));
     report->mixed_versions = json_incref(json_object_get(root, "mixed_versions"));
+    report->outdated = json_incref(json_object_get(root, "outdated"));
+    report->full_tags = json_incref(json_object_get(root, "full_tags"));
     json_decref(root);
     return report->findings || buffer_refuse(error, "malformed response");
 }
@@ -111,6 +113,8 @@ void status_report_fini(struct status_report *report)
     json_decref(report->misplaced_listeners);
     json_decref(report->awaiting_restart);
     json_decref(report->mixed_versions);
+    json_decref(report->outdated);
+    json_decref(report->full_tags);
 }
 
 bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error)
@@ -152,6 +156,16 @@ static bool is_any_held_down(const struct status_report *report)
     return false;
 }
 
+static bool any_service_has(const struct status_report *report, const char *key)
+{
+    const json_t *service;
+    size_t i;
+    json_array_foreach (report->services, i, service)
+        if (json_object_get(service, key))
+            return true;
+    return false;
+}
+
 /* No step contains a member name, because names come from other machines and people paste these
  * commands into a shell. */
 void status_next_steps(const struct status_report *report, const struct status_context *context,
@@ -171,7 +185,11 @@ void status_next_steps(const struct status_report *report, const struct status_c
          "Restart the failed members, or remove them: serf force-leave -prune NAME"},
         {is_any_held_down(report), HOLD_DOWN_FIX},
         {json_array_size(report->misplaced_listeners) > 0, MISPLACED_LISTENER_FIX},
+        {json_array_size(report->outdated) > 0 || any_service_has(report, "outdated"),
+         OUTDATED_FIX},
         {json_array_size(report->mixed_versions) > 0, MIXED_VERSIONS_FIX},
+        {json_array_size(report->full_tags) > 0 || any_service_has(report, "full_tags"),
+         FULL_TAGS_FIX},
         {context->keys && keys_differ(context->keys),
          "Some members lack a key: finish the rotation (serf keys -list)"},
         {context->keys && context->keys->responded < context->keys->members,

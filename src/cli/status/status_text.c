@@ -199,6 +199,7 @@ static void write_versions(const json_t *service, struct styled_text *text)
 {
     const char *detail = json_string_value(json_object_get(service, "version_detail"));
     bool is_mixed = json_is_true(json_object_get(service, "mixed_versions"));
+    const char *outdated = json_string_value(json_object_get(service, "outdated_detail"));
     const json_t *deploy;
     size_t i;
     if (!detail)
@@ -208,6 +209,12 @@ static void write_versions(const json_t *service, struct styled_text *text)
                span_text(is_mixed ? "mixed versions: " : "version "));
     styled_put(text, STYLE_PLAIN, span_text(detail));
     styled_end_line(text);
+    if (outdated) {
+        styled_column(text, ADDRESS_COLUMN);
+        styled_put(text, STYLE_WARNING, span_text("outdated: "));
+        styled_put(text, STYLE_PLAIN, span_text(outdated));
+        styled_end_line(text);
+    }
     json_array_foreach (json_object_get(service, "deploys"), i, deploy) {
         styled_column(text, ADDRESS_COLUMN);
         styled_printf(text, STYLE_PLAIN, "deploying %s, started on %s",

@@ -393,8 +393,9 @@ function drawFacts() {
 
 const CARDS = {down: "failed", degraded: "unhealthy", maintenance: "maintenance", healthy: "alive"};
 
-const versionLines = ({version_detail: detail, mixed_versions: mixed, deploys}) => !deploys ? [] : [
+const versionLines = ({version_detail: detail, mixed_versions: mixed, outdated_detail: outdated, deploys}) => !deploys ? [] : [
   make("span", mixed ? "version mixed" : "version quiet", (mixed ? "Mixed versions: " : "") + detail),
+  ...outdated ? [make("span", "version mixed outdated", `Outdated: ${outdated}`)] : [],
   ...deploys.map(({version, member}) => make("span", "version deploying", `Deploying ${version}, started on ${member}`))];
 
 function drawServices() {

@@ -1,0 +1,21 @@
+/* What `serf deploy` has installed for one local service, as deployed_versions.h keeps it and the
+ * reports see it. */
+#ifndef CENSUS_DEPLOYED_RELEASE_H
+#define CENSUS_DEPLOYED_RELEASE_H
+
+#include "deploy_stamp.h"
+
+struct deployed_release {
+    char service[SERVICE_NAME_SIZE_MAX + 1];    /* as the service's tag spells it */
+    char version[RELEASE_VERSION_SIZE_MAX + 1]; /* empty if it is unknown */
+    uint64_t stamp;
+    /* The version of the deploy with that stamp if it is complete, and otherwise empty. Like the
+     * stamp, it outlasts a failed script. */
+    char complete_version[RELEASE_VERSION_SIZE_MAX + 1];
+
+    /* These are not saved. */
+    bool outdated;
+    bool lacks_space; /* the version or the stamp does not fit into the tags */
+};
+
+#endif

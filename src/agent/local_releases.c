@@ -1,0 +1,218 @@
+/* Applies the rules of deploy_stamp.h to the agent's member list (see local_releases.h). */
+#include "local_releases.h"
+
+#include "unix_time.h"
+#include "view_health.h"
+
+#include <stdio.h>
+
+/* A verdict reads the tags of all members, so a burst of changes shares one. */
+#define JUDGING_INTERVAL_NS (100 * NANOSECONDS_PER_MS)
+
+static const struct serf *serf_of(const struct local_releases *releases)
+{
+    return node_serf(releases->config.tags->node);
+}
+
+static struct member_health own_health(const struct local_releases *releases)
+{
+    struct member_view self;
+    serf_local_member(serf_of(releases), &self);
+    return member_health_of_view(&self);
+}
+
+static struct deployed_release get_release(const struct local_releases *releases,
+                                           struct span service)
+{
+    const struct member_health health = own_health(releases);
+    struct service instance;
+    if (member_health_find_service(&health, service, &instance))
+        service = instance.name;
+    return deployed_versions_get(releases->config.versions, service);
+}
+
+/* Iterates over the instances of a service on all other members. `*position` starts at 0. */
+static bool next_peer(const struct local_releases *releases, const char *service,
+                      uint32_t *position, struct stamped_instance *peer)
+{
+    struct member_view member;
+    struct service instance;
+    while (serf_next_member(serf_of(releases), position, &member)) {
+        const struct member_health health = member_health_of_view(&member);
+        if (!member_health_find_service(&health, span_text(service), &instance) ||
+            span_equal_text(member.name, releases->config.tags->settings->node_name))
+            continue;
+        const struct stamp_tag tag = published_release_of(&health, instance.name).tag;
+        *peer = (struct stamped_instance){.stamp = tag.stamp,
+                                          .complete = tag.complete,
+                                          .healthy = fit_for_traffic(instance.fitness)};
+        return true;
+    }
+    return false;
+}
+
+/* --- verdicts --- */
+
+static bool saves_stamps(const struct local_releases *releases)
+{
+    return releases->config.versions->file != NULL;
+}
+
+static bool is_outdated(const struct local_releases *releases,
+                        const struct deployed_release *release, bool in_turn)
+{
+    const struct stamped_instance own = {
+        .stamp = release->stamp, .saves_stamps = saves_stamps(releases), .in_turn = in_turn};
+    struct stamped_instance peer;
+    for (uint32_t position = 0; next_peer(releases, release->service, &position, &peer);)
+        if (instance_is_outdated(&own, &peer, 1))
+            return true;
+    return false;
+}
+
+enum release_state local_releases_state(const struct local_releases *releases, struct span service)
+{
+    const struct deployed_release release = get_release(releases, service);
+    if (is_outdated(releases, &release, false))
+        return RELEASE_OUTDATED;
+    bool is_joining = loop_now() - releases->started_at < RELEASE_JOIN_WAIT_NS &&
+                      !releases->config.has_usable_list(releases->config.context);
+    return is_joining && saves_stamps(releases) ? RELEASE_UNKNOWN : RELEASE_CURRENT;
+}
+
+/* Returns whether the verdict has changed. */
+static bool judge(struct local_releases *releases, struct span service)
+{
+    const struct local_releases_config *config = &releases->config;
+    const struct declared_service *declared =
+        service_catalog_find(checks_catalog(*config->checks), service);
+    if (declared && declared->strict)
+        checks_notice_release(*config->checks, service, local_releases_state(releases, service));
+    struct deployed_release release = get_release(releases, service);
+    bool outdated =
+        is_outdated(releases, &release, config->is_installing(config->context, service));
+    if (outdated == release.outdated)
+        return false;
+    release.outdated = outdated;
+    deployed_versions_set(config->versions, &release, NULL, NULL);
+    if (outdated)
+        agent_log_printf(
+            config->log, LOG_LEVEL_WARN,
+            "agent: Service %s is outdated, because it missed a deploy; run `" CATCH_UP_COMMAND
+            " %s`",
+            release.service, release.service);
+    return true;
+}
+
+static void judge_all(void *context)
+{
+    struct local_releases *releases = context;
+    struct member_health health = own_health(releases);
+    bool changed = false;
+    releases->judged_at = loop_now();
+    for (struct service service; member_health_next_service(&health, &service);)
+        changed |= judge(releases, service.name);
+    if (changed)
+        agent_tags_refresh(releases->config.tags);
+}
+
+void local_releases_check_members(struct local_releases *releases)
+{
+    struct member_view member;
+    uint32_t slot;
+    bool changed = false;
+    if (!saves_stamps(releases) || !releases->config.tags->node)
+        return;
+    while (serf_next_change(serf_of(releases), &releases->changes, &slot, &member))
+        changed = true;
+    if (!changed)
+        return;
+    uint64_t now = loop_now(), earliest = releases->judged_at + JUDGING_INTERVAL_NS;
+    loop_timer_set(&releases->timer, earliest > now ? earliest : now);
+}
+
+/* --- deploys --- */
+
+struct installation installation_of(const struct turn_request *request, struct span payload)
+{
+    struct installation installation = {0};
+    if (!request->deploy || !release_version_is_valid(payload))
+        return installation;
+    release_version_copy(installation.version, payload);
+    installation.stamp = request->stamp <= DEPLOY_STAMP_MAX ? request->stamp : 0;
+    installation.complete = request->complete && installation.stamp != 0;
+    return installation;
+}
+
+static void change_release(struct local_releases *releases, const struct deployed_release *release,
+                           node_done *done, void *context)
+{
+    deployed_versions_set(releases->config.versions, release, done, context);
+    judge(releases, span_text(release->service));
+    agent_tags_refresh(releases->config.tags);
+}
+
+void local_releases_begin(struct local_releases *releases, struct span service, node_done *done,
+                          void *context)
+{
+    struct deployed_release release = get_release(releases, service);
+    *release.version = '\0';
+    change_release(releases, &release, done, context);
+}
+
+/* `serf query -rolling` and the `serf deploy` of 0.9.0 send no stamp. What they install is treated
+ * like a canary: it is not outdated, and is never spread. */
+static uint64_t choose_stamp(const struct local_releases *releases,
+                             const struct deployed_release *release)
+{
+    uint64_t highest = release->stamp;
+    struct stamped_instance peer;
+    for (uint32_t position = 0; next_peer(releases, release->service, &position, &peer);)
+        if (peer.stamp > highest)
+            highest = peer.stamp;
+    return deploy_stamp_next(unix_time_ms(), highest);
+}
+
+void local_releases_finish(struct local_releases *releases, struct span service,
+                           const struct installation *installed)
+{
+    struct deployed_release release = get_release(releases, service);
+    if (installed) {
+        release.stamp = installed->stamp != 0 ? installed->stamp : choose_stamp(releases, &release);
+        snprintf(release.version, sizeof release.version, "%s", installed->version);
+        snprintf(release.complete_version, sizeof release.complete_version, "%s",
+                 installed->complete ? installed->version : "");
+    }
+    change_release(releases, &release, NULL, NULL);
+}
+
+void local_releases_answer(struct local_releases *releases, const struct turn_request *request,
+                           struct turn_report *report, struct deployed_release *release)
+{
+    *release = get_release(releases, request->service);
+    if (request->complete && request->stamp == release->stamp &&
+        span_equal_text(request->version, release->version)) {
+        memcpy(release->complete_version, release->version, sizeof release->version);
+        change_release(releases, release, NULL, NULL);
+    }
+    const struct member_health health = own_health(releases);
+    report->versioned = published_release_of(&health, span_text(release->service)).version.size > 0;
+    report->version = span_text(release->version);
+    report->complete_version = span_text(release->complete_version);
+    report->stamp = release->stamp;
+    report->saves_stamps = saves_stamps(releases);
+    report->saving = state_file_changes(releases->config.versions->file) != NULL;
+    report->outdated = release->outdated;
+}
+
+bool local_releases_init(struct local_releases *releases,
+                         const struct local_releases_config *config)
+{
+    *releases = (struct local_releases){.config = *config, .started_at = loop_now()};
+    return loop_timer_init(&releases->timer, config->loop, judge_all, releases);
+}
+
+void local_releases_fini(struct local_releases *releases)
+{
+    loop_timer_fini(&releases->timer);
+}

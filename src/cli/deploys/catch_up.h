@@ -1,0 +1,20 @@
+/* `serf deploy -catch-up`: deploys the last complete version to the outdated instances
+ * (deploy_stamp.h), which inherit its stamp and its mark.
+ *
+ * It runs unattended on new machines, so it waits instead of guessing: for the agent to join, for
+ * the reports of the instances, and for any other rollout to end. If one takes over, it starts again. */
+#ifndef CLI_CATCH_UP_H
+#define CLI_CATCH_UP_H
+
+#include "rolling_query.h"
+
+/* Waits up to `timeout` nanoseconds until the agent's member list is usable. Returns false with the
+ * reason in `error`. */
+bool catch_up_await_cluster(struct rpc_client *client, uint64_t timeout, struct buffer *error);
+
+/* Like rolling_query_run, but chooses the query's payload, and narrows its selection. If there is
+ * nothing to do, it succeeds and leaves the rollout empty. */
+bool catch_up_run(const struct rolling_query *rolling, struct rollout *rollout,
+                  struct rpc_client *client, struct buffer *error);
+
+#endif

@@ -1,0 +1,91 @@
+/* Sends the mark in a poll, and repeats that until each report shows it (see completion.h). */
+#include "completion.h"
+
+#include "loop.h"
+#include "stop_signals.h"
+#include "survey.h"
+
+#include <poll.h>
+
+#define CONSEQUENCE "so instances that missed it will not count as outdated"
+
+enum { RETRY_MS = 200 };
+
+static struct deploy_reach reach_of(const struct rollout *rollout, bool restricted)
+{
+    struct deploy_reach reach = {.restricted = restricted};
+    for (size_t i = 0; i < rollout->count; i++) {
+        const struct rollout_instance *instance = rollout->instances[i];
+        bool is_done = rollout_outcome(rollout, instance) == OUTCOME_DONE;
+        reach.done += is_done;
+        reach.stamped += is_done && instance->report.stamp == rollout->stamp;
+        reach.down += instance->view.presence == PRESENCE_DOWN;
+    }
+    return reach;
+}
+
+static void warn_about_reach(const struct deploy_reach *reach)
+{
+    if (reach->stamped < reach->done)
+        advise("warning: this deploy is not complete, " CONSEQUENCE
+               ": %zu of %zu did not take its stamp, which needs cserf 0.10.0 or later, and after "
+               "a restart a snapshot_path",
+               reach->done - reach->stamped, reach->done);
+    else
+        advise("warning: this deploy is not complete, " CONSEQUENCE
+               ": it reached %zu, and %zu are on failed machines; repeat it when those are back, "
+               "or have been removed with \"serf force-leave -prune\"",
+               reach->done, reach->down);
+}
+
+/* Makes each instance due that has not saved its mark, and returns one of them, or NULL. One with
+ * another stamp has had the turn of a later deploy. */
+static const struct surveyed_instance *select_unconfirmed(struct survey *survey, uint64_t stamp)
+{
+    const struct surveyed_instance *example = NULL;
+    for (size_t i = 0; i < survey->count; i++) {
+        struct surveyed_instance *instance = &survey->instances[i];
+        instance->is_due |= instance->report.stamp == stamp && instance->report.saving;
+        if (instance->is_due)
+            example = instance;
+    }
+    return example;
+}
+
+static bool mark(const struct rolling_query *rolling, const struct rollout *rollout,
+                 struct rpc_client *client, struct buffer *error)
+{
+    const struct turn_request request = {
+        .stamp = rollout->stamp, .complete = true, .version = rolling->query->payload};
+    SCOPED(survey_fini) struct survey survey = {0};
+    for (size_t i = 0; i < rollout->count; i++) {
+        const struct rollout_instance *instance = rollout->instances[i];
+        if (rollout_outcome(rollout, instance) == OUTCOME_DONE &&
+            instance->view.presence == PRESENCE_ALIVE && !survey_add(&survey, instance->name))
+            return buffer_refuse(error, "out of memory");
+    }
+    for (uint64_t deadline = loop_now() + ROLLOUT_SILENCE_NS;; poll(NULL, 0, RETRY_MS)) {
+        if (!survey_run(&survey, rolling, request, client, error))
+            return false;
+        const struct surveyed_instance *unconfirmed = select_unconfirmed(&survey, rollout->stamp);
+        if (!unconfirmed)
+            return true;
+        if (stop_signal || loop_now() >= deadline)
+            return buffer_refuse(error, "%.*s has not confirmed it", SPAN_PRINT(unconfirmed->name));
+    }
+}
+
+void deploy_mark_complete(const struct rolling_query *rolling, const struct rollout *rollout,
+                          bool restricted, struct rpc_client *client)
+{
+    const struct deploy_reach reach = reach_of(rollout, restricted);
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (!deploy_is_complete(&reach)) {
+        if (!restricted)
+            warn_about_reach(&reach);
+        return;
+    }
+    if (!mark(rolling, rollout, client, &error))
+        advise("warning: this deploy may not be marked as complete on every instance: %s",
+               buffer_text(&error));
+}

@@ -1,0 +1,81 @@
+/* The rules by which an instance that has missed a deploy is *outdated* (docs/guarantees.md).
+ *
+ * Versions have no order: a rollback installs an earlier one, and "latest" is installed many times.
+ * So each deploy has a *stamp*, which an instance saves when its script succeeds. A deploy that has
+ * reached the whole service then marks its instances as *complete*, which a canary never is.
+ *
+ * Each agent judges its own instances, and publishes the verdict with the stamp:
+ *
+ *     serf:stamp:web=1798714116000:complete
+ *     serf:stamp:web=0:outdated               a new instance; it has no tag unless it is outdated
+ *
+ * Readers ignore further fields. Nothing here allocates or reads a clock. */
+#ifndef MODEL_DEPLOY_STAMP_H
+#define MODEL_DEPLOY_STAMP_H
+
+#include "release_version.h"
+#include "service_tags.h"
+
+#define STAMP_TAG_PREFIX "serf:stamp:"
+#define CATCH_UP_COMMAND "serf deploy -catch-up"
+
+/* Stamps are Unix times in milliseconds. No clock gets near this limit. */
+#define DEPLOY_STAMP_MAX UINT64_C(999999999999999)
+enum { STAMP_TAG_VALUE_SIZE = sizeof "18446744073709551615:complete:outdated" };
+
+/* --- the rules --- */
+
+struct stamped_instance {
+    uint64_t stamp; /* 0 for a new instance */
+    bool complete;
+    bool healthy;      /* fit for traffic */
+    bool saves_stamps; /* otherwise it would look new after each restart of its agent */
+    bool in_turn;      /* a deploy is installing a release on it */
+};
+
+/* Returns whether one of the `peers`, which may include the instance itself, makes it outdated.
+ * Only a healthy peer can, so the rule never takes a service's last healthy instance. */
+bool instance_is_outdated(const struct stamped_instance *instance,
+                          const struct stamped_instance *peers, size_t count);
+
+/* Returns the stamp for a new deploy, which is later than the `highest` visible one even if a clock
+ * is wrong. */
+uint64_t deploy_stamp_next(uint64_t unix_ms, uint64_t highest);
+
+/* How far a successful deploy has reached. */
+struct deploy_reach {
+    bool restricted; /* by -node or -tag */
+    size_t done;     /* instances */
+    size_t stamped;  /* those of them that took the stamp */
+    size_t down;     /* instances on failed machines, which may be the larger side of a partition */
+};
+
+bool deploy_is_complete(const struct deploy_reach *reach);
+
+/* Returns the latest stamp that any of the instances is marked with, or 0. Health does not count,
+ * because an earlier release may have been withdrawn. */
+uint64_t last_complete_stamp(const struct stamped_instance *instances, size_t count);
+
+/* --- the tags --- */
+
+struct stamp_tag {
+    uint64_t stamp;
+    bool complete, outdated;
+};
+
+/* An invalid value gives a zeroed struct. */
+struct stamp_tag stamp_tag_parse(struct span value);
+/* Returns `text`. */
+const char *stamp_tag_value(const struct stamp_tag *tag, char text[STAMP_TAG_VALUE_SIZE]);
+
+/* What a member's tags say about the release of one of its services. */
+struct published_release {
+    struct span version; /* points into the tags; empty if it is missing or invalid */
+    struct stamp_tag tag;
+};
+
+/* `member` must not have been iterated over. `service` is spelled as in the service's tag. */
+struct published_release published_release_of(const struct member_health *member,
+                                              struct span service);
+
+#endif
