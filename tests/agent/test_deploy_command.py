@@ -151,6 +151,63 @@ def test_the_handlers_of_the_manual_act_only_in_a_rollout(cluster, tmp_path, pag
     assert (tmp_path / "acted").exists()
 
 
+@pytest.mark.parametrize("declared, handled, typed", [("myapp", ["myapp"], "MyApp"), ("MyApp", ["MyApp"], "myapp"),
+                                                      ("MyApp", ["myapp"], "MyApp"), ("myapp", ["MyApp", "myapp"], "MyApp")])
+def test_the_name_of_the_service_ignores_case_and_a_handler_with_the_typed_spelling_wins(cluster, tmp_path, declared, handled,
+                                                                                         typed):
+    handlers = [f"query:deploy-{name}=echo {name} >>{tmp_path}/ran" for name in handled]
+    agent = cluster.agent(OURS, "a", config={"services": {declared: 80}, "event_handlers": handlers})
+    agent.cli("deploy", *QUICK, typed, "v2")
+    assert (tmp_path / "ran").read_text().split() == handled[:1]
+    assert agent.members()["a"]["tags"][f"serf:version:{declared}"] == "v2"
+
+
+# --- explanations ---
+
+
+def rollback_of(done):
+    assert done.returncode == 1
+    return done.stderr.partition("To roll back, run: ")[2].strip()
+
+
+def test_a_deploy_names_what_it_replaces_and_rolls_back_to_neither_a_canary_nor_itself(site):
+    site.start("ab")
+    assert "Replacing" not in site.serf(*DEPLOY, "v1").stdout
+    assert "Replacing v1 on a\n" in site.serf(*DEPLOY, "canary", "-node=a").stdout
+    site.release("[ $SERF_SELF_NAME = a ]")
+    first, retry = site.serf(*DEPLOY, "v2"), site.serf(*DEPLOY, "v2")
+    assert "Replacing canary on a\n" in first.stdout and "Replacing v1 on b\n" in first.stdout
+    assert rollback_of(first) == rollback_of(retry) == "serf deploy -min-healthy=0 web v1"
+    assert rollback_of(site.serf(*DEPLOY, "v1")) == ""
+    assert rollback_of(site.serf("deploy", "-min-healthy=2", "web", "v3")) == ""
+
+
+def test_the_rollback_of_a_canary_names_its_member_as_one_word_of_the_shell(cluster):
+    name = "a b;$(c)'"
+    agent = cluster.agent(OURS, name, config={"services": {"web": 80}, "event_handlers": ["query:deploy-web=grep -q v1"]})
+    agent.cli(*DEPLOY, "v1")
+    command = rollback_of(agent.run(*DEPLOY, "v2", "-tag", f"{TAG}=v1"))
+    words = subprocess.check_output(["sh", "-c", f"printf '%s\\n' {command}"], text=True).splitlines()
+    assert words == ["serf", "deploy", "-min-healthy=0", f"-node={name}", "web", "v1"]
+
+
+def test_the_output_of_a_failed_handler_is_harmless_text(cluster):
+    done = single(cluster, r"query:deploy-web=printf 'Done: a\r\n\033[2Jno\rspace\n'; exit 3").run(*DEPLOY, "v2")
+    assert "Output from a:\n  Done: a\n  \\x1b[2Jno\\rspace\n" in done.stdout
+
+
+@pytest.mark.parametrize("hidden", [False, True])
+def test_handler_timeout_is_named_and_hidden_output_leaves_the_journal(cluster, hidden):
+    agent = single(cluster, "query:deploy-web=printf secret; grep -q slow && sleep 600")
+    agent.reload(hide_failed_query_output=hidden)
+    failed = agent.run(*DEPLOY, "v2").stdout
+    assert ("secret" in failed) != hidden and "journalctl -eu serf-deploy@web" in failed and "handler_timeout" not in failed
+    agent.reload(handler_timeout="1s")
+    stopped = agent.run(*DEPLOY, "slow").stdout
+    assert "after 1s; if it needs longer, raise handler_timeout" in stopped
+    assert not hidden or ("secret" not in stopped and "journalctl" in stopped)
+
+
 # --- a deploy in progress ---
 
 
@@ -186,7 +243,7 @@ def test_an_application_sets_the_version_by_responding_even_after_the_command_ha
 
 def test_the_version_survives_a_reload_a_crash_and_a_rollback_of_the_agent(deployed):
     deployed.reload(tags={"zone": "west"})
-    assert deployed.members()["a"]["tags"] == {"zone": "west", "svc:web": "80:passing", TAG: "v1"}
+    assert deployed.members()["a"]["tags"].items() >= {"zone": "west", "svc:web": "80:passing", TAG: "v1"}.items()
     deployed.kill()
     start_again(deployed, previous_release()).terminate()
     assert version(start_again(deployed)) == "v1"
@@ -234,6 +291,21 @@ def test_the_version_gives_way_to_other_tags(deployed):
     assert version(deployed) is None
     deployed.cli("tags", "-delete=filler")
     assert version(deployed) == "b" * 64
+
+
+def test_full_tags_are_named_as_the_cause_of_a_missing_version_to_the_byte(site):
+    other, full = site.start("ab")
+    other.cli(*DEPLOY, "a" * 40)
+    full.cli("tags", "-set=filler=" + "x" * 422)
+    wait_for_status(other, {"a" * 40: 1, "": 1})
+    status = " ".join(other.cli("status").split())
+    assert "the tags of b have no space for the version" in status and "serf deploy" not in status
+    assert "hide the release of web on b" in other.cli("status", "-all")
+    full.cli("tags", "-set=filler=" + "x" * 421)
+    wait_for_status(other, {"a" * 40: 2})
+    site.release("false")
+    assert other.run(*DEPLOY, "v2", "-node=b").returncode == 1
+    wait_for_status(other, {"a" * 40: 1, "": 1}, mixed=True)
 
 
 def test_a_broken_versions_file_stops_neither_a_deploy_nor_the_agent(deployed, tmp_path):

@@ -257,6 +257,13 @@ def test_a_service_shows_its_versions_and_a_running_deploy(cluster, start):
     page.wait(lines, [f"Mixed versions: {versions}"])
 
 
+def test_a_service_names_its_outdated_instances_and_the_repair(cluster, start, tmp_path):
+    first, _, page = start("-tag=svc:web=80:passing", "-event-handler=query:deploy-web=true")
+    first.cli("deploy", "-min-healthy=0", "-settle=0", "web", "v2")
+    cluster.agent(OURS, "<b>", "-tag=svc:web=80:passing", f"-snapshot={tmp_path}/snapshot", profile="local", join=[first])
+    page.wait_texts("#service-list .outdated", ["Outdated: <b> missed a deploy; run: serf deploy -catch-up web"])
+
+
 def test_each_job_is_shown_with_its_runner(cluster, start):
     first, _, page = start()
     page.wait("document.querySelector('#jobs')?.hidden", True)

@@ -263,3 +263,14 @@ def test_a_log_on_a_full_disk_blocks_nothing_and_is_complete_later(cluster, disk
     assert not agent.log_lines("dropped here")
     cluster.healthy_after()
     assert cluster.failures_logged() == []
+
+
+def test_after_a_deploy_on_a_full_disk_a_restarted_agent_does_not_claim_the_earlier_version(cluster, disk):
+    config = {"tags_file": str(disk.directory / "tags.json"), "services": {"web": 80},
+              "event_handlers": [f"query:deploy-web=grep -q v1 || cat /dev/zero >{disk.directory}/download; true"]}
+    agent = cluster.agent(OURS, "a", config=config)
+    agent.cli("deploy", "-min-healthy=0", "-settle=0", "web", "v1")
+    disk.fill()
+    agent.cli("deploy", "-min-healthy=0", "-settle=0", "web", "v2")
+    agent.kill()
+    assert cluster.agent(OURS, "a", config=config).members()["a"]["tags"].get("serf:version:web") in (None, "v2")

@@ -1,0 +1,409 @@
+"""An instance that missed a deploy is outdated, and `serf deploy -catch-up` repairs it (docs/guarantees.md)."""
+
+import collections
+import json
+import random
+import shutil
+import subprocess
+
+import pytest
+
+import http_endpoints
+from agents import OURS, TIMEOUT_S, environment, wait_until
+from moved_clock import MovedClock
+from namespace import require_nft
+from previous import previous_release
+from proxy_site import client_of, shipped_site
+from release_fleet import QUICK, Fleet, Machine, partition
+from steady_requests import SteadyRequests
+
+YEAR_S = 365 * 24 * 3600
+
+
+@pytest.fixture
+def fleet(cluster):
+    return Fleet(cluster)
+
+
+def background(agent, *words, **options):
+    return agent.background("deploy", *QUICK, "web", *words, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                            **options)
+
+
+def finish(command):
+    output = command.communicate(timeout=TIMEOUT_S)[0]
+    assert command.returncode == 0, output
+    return output
+
+
+# --- the rule ---
+
+
+@pytest.mark.parametrize("version", ["v2", "v1", "v0"], ids=["upgrade", "same version", "rollback"])
+def test_a_strict_instance_that_missed_a_deploy_is_out_of_discovery_until_it_catches_up(fleet, version):
+    a, b = fleet.start("ab")
+    fleet.miss(b, version)
+    fleet.wait(healthy="a", outdated="b")
+    assert "b missed a deploy; run: serf deploy -catch-up web" in fleet.lb.cli("status")
+    assert b.agent.run("status", "-check").returncode != 0 and b.releases() == ["v0", "v1"]
+    assert not b.agent.log_lines('"current release" of service web is passing')
+    assert fleet.deploy("-catch-up").stdout.startswith(f"The last complete version of web is {version}\n")
+    fleet.wait(healthy="ab")
+    assert a.releases() == b.releases() == ["v0", "v1", version]
+
+
+def test_any_other_instance_is_only_reported(cluster):
+    lb, http = http_endpoints.start(cluster)
+    fleet = Fleet(cluster, lb)
+    _, b = fleet.start("ab", strict=False)
+
+    def wait_metrics(outdated, mixed):
+        lines = {f'serf_service_outdated_instances{{service="web"}} {outdated}',
+                 f'serf_service_mixed_versions{{service="web"}} {mixed}'}
+        wait_until(lambda: lines <= set(http.ask("/metrics")[1].splitlines()), f"the metrics have {lines}")
+    wait_metrics(0, 0)
+    fleet.miss(b)
+    fleet.wait(healthy="ab", outdated="b")
+    wait_metrics(1, 1)
+    assert "Outdated web on b" in " ".join(lb.cli("status", "-all").split())
+    assert not [each for each in json.loads(b.agent.cli("status", "-format=json"))["findings"] if "web" in str(each)]
+    b.agent.cli("maint", "-enable")
+    wait_metrics(0, 1)
+
+
+def test_an_outdated_instance_serves_only_while_no_current_one_is_healthy(fleet):
+    a, b = fleet.start("ab")
+    fleet.miss(b)
+    fleet.wait(healthy="a", outdated="b")
+    a.installed.write_text("status-500")
+    fleet.wait(healthy="b")
+    assert "no instance with that version is healthy" in fleet.deploy("-catch-up").stdout
+    a.installed.write_text("v2")
+    fleet.wait(healthy="a", outdated="b")
+    a.crash()
+    fleet.wait(healthy="b")
+
+
+@pytest.mark.parametrize("selection", ["-node=a", "-tag=canary=yes"])
+def test_a_canary_outdates_nothing_and_is_not_spread(fleet, selection):
+    a, b = fleet.start("ab")
+    a.agent.cli("tags", "-set=canary=yes")
+    wait_until(lambda: "canary" in fleet.lb.members()["a"]["tags"], "the tag has arrived")
+    fleet.deploy("canary", selection)
+    c = Machine(fleet, "c").boot()
+    fleet.wait(healthy="ab", outdated="c")
+    fleet.deploy("-catch-up")
+    assert [each.releases()[1:] for each in (a, b, c)] == [["v1", "canary"], ["v1"], ["v1"]]
+
+
+@pytest.mark.parametrize("ending", ["fail", "pause"])
+def test_a_deploy_that_failed_or_was_interrupted_is_not_spread(fleet, ending):
+    a, b, _ = fleet.start("abc")
+    b.set(ending)
+    command = background(fleet.lb, "v2")
+    if ending == "pause":
+        b.wait_paused()
+        command.terminate()
+    assert command.wait(TIMEOUT_S) != 0
+    b.clear(ending)
+    d = Machine(fleet, "d").boot()
+    fleet.wait(healthy="abc", outdated="d")
+    fleet.deploy("-catch-up")
+    assert (a.releases()[-1], d.releases()) == ("v2", ["v0", "v1"])
+
+
+def test_an_instance_stays_out_through_its_turn_and_a_failed_script_leaves_it_outdated(fleet):
+    _, b = fleet.start("ab")
+    fleet.miss(b)
+    fleet.wait(healthy="a", outdated="b")
+    b.set("pause")
+    b.set("fail")
+    command = background(fleet.lb, "-catch-up")
+    b.wait_paused()
+    fleet.wait(healthy="a")
+    b.clear("pause")
+    assert "roll back" not in command.communicate(timeout=TIMEOUT_S)[0] and command.returncode == 1
+    fleet.wait(healthy="a", outdated="b")
+    assert not b.agent.log_lines('"current release" of service web is passing')
+    b.clear("fail")
+    fleet.deploy("v3")
+    fleet.wait(healthy="ab")
+
+
+def test_an_instance_in_maintenance_misses_the_deploy_and_is_skipped_until_that_ends(fleet):
+    _, b = fleet.start("ab")
+    b.agent.cli("maint", "-enable")
+    fleet.deploy("v2")
+    assert "Skipped b, which is in maintenance" in fleet.deploy("-catch-up").stdout
+    fleet.deploy("-catch-up", "-no-skip", status=1)
+    b.agent.cli("maint", "-disable")
+    fleet.wait(healthy="a", outdated="b")
+    fleet.deploy("-catch-up")
+    assert b.releases() == ["v0", "v1", "v2"]
+
+
+def test_only_the_larger_side_of_a_partition_completes_a_deploy(cluster, fleet):
+    require_nft()
+    a, b, c, d, e = fleet.start("abcde")
+    with partition([fleet.lb, a, b, c], [d, e]):
+        for agent, others in (fleet.lb, "de"), (d.agent, "abc"):
+            for name in others:
+                cluster.wait_status(name, "failed", agents=[agent])
+        fleet.deploy("larger")
+        e.agent.cli("maint", "-enable")
+        assert "this deploy is not complete" in fleet.deploy("smaller", on=d.agent).stderr
+        e.agent.cli("maint", "-disable")
+    fleet.wait(healthy="abcd", outdated="e")
+    fleet.deploy("-catch-up")
+    assert [each.releases()[2:] for each in (a, d, e)] == [["larger"], ["smaller"], ["larger"]]
+
+
+def test_the_order_of_deploys_does_not_depend_on_the_clocks(fleet, tmp_path):
+    _, b = fleet.start("ab")
+    clock = MovedClock(tmp_path)
+    clock.set(YEAR_S)
+    finish(background(fleet.lb, "future", "-node=b", env=environment(**clock.variables)))
+    b.shut_down()
+    clock.set(-YEAR_S)
+    finish(background(fleet.lb, "past", env=environment(**clock.variables)))
+    b.boot()
+    fleet.wait(healthy="a", outdated="b")
+
+
+def test_a_clone_of_an_old_image_is_outdated_and_one_of_a_current_image_is_not(fleet):
+    a, = fleet.start("a")
+    old, current = Machine(fleet, "b"), Machine(fleet, "c")
+    shutil.copy(a.directory / "snapshot.versions", old.directory)
+    fleet.deploy("v2")
+    shutil.copy(a.directory / "snapshot.versions", current.directory)
+    old.boot()
+    current.boot()
+    fleet.wait(healthy="ac", outdated="b")
+
+
+def test_after_a_power_cut_the_outdated_machine_serves_alone_and_downgrades_no_other(cluster, fleet):
+    a, b = fleet.start("ab")
+    b.shut_down()
+    fleet.deploy("v2")
+    a.agent.kill()
+    fleet.lb.kill()
+    fleet.wait(healthy="b", on=b.boot().agent)
+    assert "last complete version is unknown" in fleet.deploy("-catch-up", "-timeout=1s", on=b.agent, status=1).stdout
+    fleet.lb = cluster.agent(OURS, "lb", host=fleet.lb.host, profile="local")
+    a.boot()
+    fleet.wait(healthy="a", outdated="b")
+    fleet.deploy("-catch-up", on=b.agent)
+    assert a.releases() == b.releases() == ["v0", "v1", "v2"]
+
+
+def test_an_agent_that_cannot_save_stamps_is_never_outdated(fleet):
+    fleet.start("a")
+    b = Machine(fleet, "b", snapshot_path="").boot()
+    fleet.wait(healthy="ab")
+    assert "snapshot_path" in fleet.deploy("-catch-up").stdout and b.releases() == ["v0"]
+
+
+# --- agents and commands of 0.9.0 ---
+
+
+def test_an_agent_without_stamps_keeps_a_deploy_incomplete_and_is_current_after_its_upgrade(fleet):
+    _, b = fleet.start("ab", strict=False)
+    b.shut_down()
+    b.boot(previous_release())
+    fleet.wait(healthy="ab")
+    assert [key for key in fleet.lb.members()["b"]["tags"] if key.startswith("serf:")] == ["serf:version:web"]
+    done = fleet.deploy("v2")
+    assert "Replacing v1 on b" in done.stdout and "1 of 2 did not take its stamp" in done.stderr
+    b.shut_down()
+    b.boot()
+    fleet.wait(healthy="ab")
+    assert "Nothing to catch up" in fleet.deploy("-catch-up").stdout and b.releases() == ["v0", "v1", "v2"]
+
+
+def test_a_deploy_without_a_stamp_repairs_an_instance_but_is_not_spread(cluster):
+    fleet = Fleet(cluster, cluster.agent(previous_release(), "lb", profile="local"))
+    a, b = fleet.start("ab")
+    fleet.miss(b)
+    fleet.wait(healthy="a", outdated="b", on=a.agent)
+    cluster.wait_all_alive()
+    fleet.lb.cli("deploy", *QUICK, "-node=b", "web", "canary")
+    c = Machine(fleet, "c").boot()
+    fleet.wait(healthy="ab", outdated="c", on=a.agent)
+    fleet.deploy("-catch-up")
+    assert c.releases() == ["v0", "v2"]
+
+
+# --- catching up ---
+
+
+def test_a_catch_up_with_nothing_to_do_succeeds_and_a_mistake_does_not(fleet):
+    a = Machine(fleet, "a").boot()
+    fleet.wait(healthy="a")
+    assert json.loads(fleet.deploy("-catch-up", "-format=json").stdout)["Done"] == []
+    assert "selects no instance" in fleet.deploy("-catch-up", "-node=z", status=1).stdout
+    assert "no version" in fleet.deploy("-catch-up", "v2", status=1).stdout
+    assert a.releases() == ["v0"]
+
+
+def test_a_catch_up_takes_node_and_passes_the_mark_on(fleet):
+    a, = fleet.start("a")
+    b, c = Machine(fleet, "b").boot(), Machine(fleet, "c").boot()
+    fleet.wait(healthy="a", outdated="bc")
+    fleet.deploy("-catch-up", "-node=b")
+    a.shut_down()
+    fleet.lb.cli("force-leave", "-prune", "a")
+    fleet.wait(healthy="b", outdated="c")
+    fleet.deploy("-catch-up")
+    assert b.releases() == c.releases() == ["v0", "v1"]
+
+
+def test_a_catch_up_waits_for_the_join(fleet):
+    require_nft()
+    a, = fleet.start("a")
+    b = Machine(fleet, "b")
+    with partition([fleet.lb, a], [b]):
+        command = background(b.boot().agent, "-catch-up")
+        assert command.stdout.readline() == "Waiting for the agent to join its cluster\n"
+    finish(command)
+    assert b.releases() == ["v0", "v1"]
+
+
+@pytest.mark.parametrize("filler", ["", "x" * 490], ids=["by its tag", "without space for its tag"])
+def test_a_catch_up_waits_for_a_running_deploy(fleet, filler):
+    a, _ = fleet.start("ab")
+    fleet.lb.cli("tags", f"-set=filler={filler}")
+    a.set("pause")
+    deploy = background(fleet.lb, "v2")
+    a.wait_paused()
+    c = Machine(fleet, "c").boot()
+    fleet.wait(healthy="b", outdated="c", on=c.agent)
+    catch_up = background(c.agent, "-catch-up")
+    assert catch_up.stdout.readline().startswith("Waiting for another rollout")
+    a.clear("pause")
+    assert "Done: a, b, c" in finish(deploy) and "Nothing to catch up" in finish(catch_up)
+    assert c.releases() == ["v0", "v2"]
+
+
+def test_a_catch_up_gives_way_to_a_later_deploy_and_still_succeeds(fleet):
+    fleet.start("a")
+    b = Machine(fleet, "b").boot()
+    b.set("pause")
+    catch_up = background(b.agent, "-catch-up")
+    b.wait_paused()
+    deploy = background(fleet.lb, "v2")
+    assert any(line.startswith("Giving way") for line in catch_up.stdout)
+    b.clear("pause")
+    assert "Done: a, b" in finish(deploy) and "Nothing to catch up" in finish(catch_up)
+    assert b.releases() == ["v0", "v1", "v2"]
+
+
+def test_new_machines_can_all_catch_up_at_once(fleet):
+    fleet.start("a")
+    machines = [Machine(fleet, name).boot() for name in "bcd"]
+    for command in [background(each.agent, "-catch-up") for each in machines]:
+        finish(command)
+    assert [each.releases() for each in machines] == [["v0", "v1"]] * 3
+
+
+def test_a_catch_up_finds_an_instance_whose_tags_have_no_space_for_a_stamp(fleet):
+    fleet.start("a")
+    b = Machine(fleet, "b", tags={"filler": "x" * 464}).boot()
+    b.agent.wait_log("Service web is outdated")
+    assert "serf:stamp:web" not in b.agent.members()["b"]["tags"]
+    fleet.deploy("-catch-up", on=b.agent)
+    assert b.releases() == ["v0", "v1"]
+
+
+# --- what visitors get ---
+
+
+def test_the_proxy_uses_a_returning_outdated_instance_only_as_its_last_resort(cluster):
+    with shipped_site(cluster, "http") as site:
+        fleet = Fleet(cluster, site.agent)
+        a, b = fleet.start("ab")
+        b.shut_down()
+        fleet.deploy("v2")
+        site.start_proxies()
+        site.wait_servers([a], backups=[b])
+        for name, proxy in site.proxies.items():
+            site.loads[name] = SteadyRequests(lambda _, client=client_of(proxy): client(0), 50)
+            site.stack.enter_context(site.loads[name])
+        b.boot()
+        fleet.wait(healthy="a", outdated="b")
+        site.wait_sent(100)
+        site.wait_servers([a], backups=[b])
+        with site.between_requests():
+            answers = collections.Counter(each.body or each.error for load in site.loads.values() for each in load.results)
+        assert set(answers) == {"v2"}, answers
+        a.stop_application()
+        wait_until(lambda: all(load.results[-1].body == "v1" for load in site.loads.values()), "the old release answers")
+
+
+# --- random histories ---
+
+
+class History:
+    """Predicts the verdicts from the order in which the deploys have really happened, without any stamps."""
+
+    def __init__(self, fleet, seed):
+        self.fleet, self.random, self.machines = fleet, random.Random(seed), fleet.start("abcd")
+        self.versions, self.complete = ["v1"], {0}  # by the number of the deploy
+        self.has = dict.fromkeys(self.machines, 0)
+        self.absent = {}  # "left", "failed" or "maintenance"
+
+    def available(self):
+        return [each for each in self.machines if each not in self.absent]
+
+    def last_complete(self, machines):
+        return max(self.complete & {self.has[each] for each in machines}, default=-1)
+
+    def outdated(self):
+        return [each for each in self.machines if each.agent.running and self.has[each] < self.last_complete(self.available())]
+
+    def install(self, machines, version, *words):
+        self.fleet.deploy(version, *words)
+        self.has.update(dict.fromkeys(machines, len(self.versions)))
+        self.versions.append(version)
+
+    def deploy(self):
+        if len(self.available()) >= list(self.absent.values()).count("failed"):
+            self.complete.add(len(self.versions))
+        self.install(self.available(), self.random.choice(["v1", "v2", "v3"]))
+
+    def canary(self):
+        machine = self.random.choice(self.available())
+        self.install([machine], "canary", f"-node={machine.name}")
+
+    def catch_up(self):
+        self.fleet.deploy("-catch-up")
+        self.has.update(dict.fromkeys(set(self.outdated()) - set(self.absent), self.last_complete(self.machines)))
+
+    def remove(self):
+        machine, how = self.random.choice(self.available()), self.random.choice(["left", "failed", "maintenance"])
+        self.absent[machine] = how
+        {"left": machine.shut_down, "failed": machine.crash, "maintenance": lambda: machine.agent.cli("maint", "-enable")}[how]()
+
+    def restore(self):
+        machine = self.random.choice(list(self.absent))
+        if self.absent.pop(machine) == "maintenance":
+            machine.agent.cli("maint", "-disable")
+        else:
+            machine.boot()
+
+    def step(self):
+        action = self.random.choice([self.deploy, self.canary] + [self.remove] * (len(self.available()) - 1) +
+                                    [self.restore, self.deploy] * len(self.absent) + [self.catch_up] * 2 * len(self.outdated()))
+        action()
+        outdated = "".join(each.name for each in self.outdated())
+        healthy = "".join(each.name for each in self.available() if each.name not in outdated)
+        print(action.__name__, list(self.has.values()), f"healthy: {healthy}, outdated: {outdated}")
+        self.fleet.wait(healthy, outdated)
+        assert healthy
+        assert [each.releases()[-1] for each in self.machines] == [self.versions[number] for number in self.has.values()]
+
+
+@pytest.mark.parametrize("seed, steps", [(1, 10), *(pytest.param(seed, 30, marks=pytest.mark.slow) for seed in range(2, 6))])
+def test_real_agents_follow_the_rule_through_a_random_history(fleet, seed, steps):
+    history = History(fleet, seed)
+    for _ in range(steps):
+        history.step()
