@@ -5,7 +5,7 @@ import json
 import socketserver
 import threading
 
-from agents import OURS, RPC_PORT, TIMEOUT_S, next_host, timeout_after, wait_until
+from agents import GOSSIP_PORT, OURS, RPC_PORT, TIMEOUT_S, next_host, timeout_after, wait_until
 from web_machines import PORT, firewall
 
 QUICK = ("-min-healthy=0", "-settle=0")
@@ -115,5 +115,7 @@ class Fleet:
 
 
 def partition(some, others):
+    """On loopback, a stream does not come from its agent's address, so this drops those within a side too."""
     one, two = ("{" + ", ".join(each.host for each in side) + "}" for side in (some, others))
-    return firewall("partition", f"ip saddr {one} ip daddr {two} drop; ip saddr {two} ip daddr {one} drop")
+    return firewall("partition", f"ip saddr {one} ip daddr {two} drop; ip saddr {two} ip daddr {one} drop; "
+                                 f"tcp dport {GOSSIP_PORT} drop")

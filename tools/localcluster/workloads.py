@@ -91,7 +91,7 @@ class Replica:
         deploy = shlex.join(["serf", "maint", self.rpc_option, "-service=web", "-delay=1s", "-wait=5s",
                              f"-run=cat > {shlex.quote(str(self.release_file))}"])
         check = {"url": f"http://{self.address}:{WEB_PORT}/", "interval": "1s"}
-        settings = {"watch_ports": True, "services": {"web": {"port": WEB_PORT, "check": check}},
+        settings = {"watch_ports": True, "services": {"web": {"port": WEB_PORT, "check": check, "strict": True}},
                     "event_handlers": [f"query:deploy-web={deploy}"]}
         # All replicas share a configuration directory, so the file exists only while this one reloads.
         path = Path(self.state.path("config", "web.json"))

@@ -233,7 +233,7 @@ static size_t space_for_versions(const struct member_view *member)
             size += encoded_size(key.size) + encoded_size(value.size);
             count++;
         }
-    size += 1 + (count + 1 < 16 ? 1 : 3); /* the magic byte, and the header of the map */
+    size += count + 1 < 16 ? 2 : 4; /* the magic byte, and the header of the map */
     return size < META_SIZE_MAX ? META_SIZE_MAX - size : 0;
 }
 
