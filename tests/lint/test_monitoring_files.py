@@ -16,6 +16,7 @@ REPORTED_INDIRECTLY = {
     "SerfStrangers": {"label-differs"}, "SerfPlaintextAccepted": {"plaintext-accepted"}, "SerfFileUnsaved": {"file-unsaved"},
     "SerfServiceDown": {"service-down"}, "SerfJobFailing": {"job-failing"},
     "SerfViewsDiffer": set(), "SerfMemberSlow": set(), "SerfAgentsDown": set(), "SerfCheckFlapping": set(),
+    "SerfInstanceOutdated": set(),
 }
 
 

@@ -147,6 +147,17 @@ spec:
           annotations:
             summary: Service {{ $labels.service }} of {{ $labels.namespace }}/{{ $labels.job }} has no healthy instance.
             description: Its instances fail their checks, or their members are gone. `serf status -all` says which.
+        # A new machine is outdated until its catch-up has begun.
+        - alert: SerfInstanceOutdated
+          expr: >-
+            max by (namespace, job, service) (label_replace(
+            serf_service_outdated_instances, "service", "$1", "exported_service", "(.+)")) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: An instance of {{ $labels.service }} in {{ $labels.namespace }}/{{ $labels.job }} has missed a deploy.
+            description: Run `serf deploy -catch-up {{ $labels.service }}`. `serf status` names the instance.
         # The gauge drops for a few seconds at each retry of the job.
         - alert: SerfJobFailing
           expr: max by (namespace, job, name) (max_over_time(serf_job_failing[1m])) > 0
