@@ -14,7 +14,6 @@
 
 static const char help[] =
     "Usage: serf deploy [options] SERVICE VERSION\n"
-    "       serf deploy -catch-up [options] SERVICE\n"
     "\n"
     "  Deploys a version to one instance of a service at a time, failing ones first,\n"
     "  and stops at the first failure. The first instance must keep passing its\n"
@@ -32,8 +31,9 @@ static const char help[] =
     "\n"
     "  -batch=1                  Deploy to this many instances together after the\n"
     "                            first one, or to a percentage such as 25%.\n"
-    "  -catch-up                 Deploy the last complete version to the instances\n"
-    "                            that missed it. Waits for a running deploy.\n"
+    "  -catch-up                 Instead of a VERSION, deploy the last complete one\n"
+    "                            to the instances that missed it. Waits for a running\n"
+    "                            deploy.\n"
     "  -format=text              Output format: text or json.\n"
     "  -min-healthy=1            Deploy to a healthy instance only if this many\n"
     "                            others are healthy. This can shrink a batch.\n"

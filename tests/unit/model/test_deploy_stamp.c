@@ -68,7 +68,7 @@ TEST(a_tag_ignores_unknown_fields_and_means_nothing_without_a_valid_stamp)
  * The model numbers the deploys in their true order, which the rules never see. Nor do they see
  * versions, so a rollback and a repeated version are deploys like any other. */
 
-enum { HISTORIES = 2000, STEPS = 60, MACHINES = 5, CLOCK_ERROR_MAX = 1000 };
+enum { HISTORIES = 2000, STEPS = 120, MACHINES = 5, CLOCK_ERROR_MAX = 1000 };
 
 struct disk {
     unsigned deploy; /* whose release is installed; 0 on a new machine */
