@@ -511,3 +511,79 @@ def test_a_real_balancer_fails_no_request_while_its_agent_restarts(cluster, tmp_
         for server in servers:
             server.shutdown()
             server.server_close()
+
+
+# --- servers that the agent cannot vouch for ---
+
+def write_blocks(directory, *conditions, old=None):
+    """Returns a template with a block of names for each condition, and the path of its file."""
+    template, path = directory / "template", directory / "file"
+    template.write_text("".join("{{each %s}}\n{{name}}\n{{end}}\n" % condition for condition in conditions), "ascii")
+    if old is not None:
+        path.write_text(old, "ascii")
+    return template, path
+
+
+@pytest.mark.parametrize("services, old, new", [
+    ("web", "", "web-1\n"), ("web", "web-2\n", "web-1\n"), ("web", "web-12\n", "web-1\n"),
+    ("web", "web-1\nweb-2\n", None), ("db", "db-2\n", None), ("web db", "web-2\ndb-2\n", None)])
+def test_an_agent_that_has_not_joined_only_adds_its_own_healthy_instance(cluster, tmp_path, services, old, new):
+    alone = cluster.agent(OURS, "web-1", WEB, "-tag=svc:db=80:failing", f"-retry-join={next_host()}")
+    template, path = write_blocks(tmp_path, *(f"service={name}" for name in services.split()), old=old)
+    assert (once(alone, template, path).returncode, path.read_text("ascii")) == ((0, new) if new else (1, old))
+
+
+def test_a_file_without_peers_follows_an_agent_that_has_not_joined(cluster, tmp_path):
+    alone = cluster.agent(OURS, "web-1", WEB, f"-retry-join={next_host()}")
+    render = Render(alone, *write_blocks(tmp_path, "service=web", "service=db", old=""))
+    render.wait("web-1\n")
+    alone.cli("maint", "-enable")
+    render.wait("")
+    assert "not joined" not in render.log.read_text("utf-8")
+    render.stop()
+
+
+@pytest.mark.parametrize("other", ["service=web", "tag.serf:maint="])
+def test_a_service_without_instances_does_not_keep_a_drained_instance_of_another(agent, tmp_path, other):
+    template, path = write_blocks(tmp_path, other, "fallback=db", old="web-1\ndb-1\n")
+    assert (once(agent, template, path).returncode, path.read_text("ascii")) == (1, "web-1\ndb-1\n")
+    path.write_text("web-1\n", "ascii")
+    agent.cli("maint", "-enable")
+    assert (once(agent, template, path).returncode, path.read_text("ascii")) == (0, "")
+
+
+@pytest.mark.parametrize("states, listed", [("passing", "db-0\n"), ("failing", ""), ("maint", ""), ("standby", ""),
+                                            ("passing standby", ""), ("passing passing", "db-1\n")])
+def test_an_instance_whose_agent_has_left_is_retained_only_if_it_was_healthy_and_alone(cluster, agent, tmp_path, states, listed):
+    databases = [cluster.grow(OURS, f"db-{n}", f"-tag=svc:db=80:{state}", join=[agent], profile="local")
+                 for n, state in enumerate(states.split())]
+    databases[0].interrupt()
+    cluster.wait_status("db-0", "left")
+    template, path = write_blocks(tmp_path, "retained=db", old="db-0\n")
+    assert (once(agent, template, path).returncode, path.read_text("ascii")) == (0, listed)
+
+
+def test_a_starting_instance_is_retained_only_if_it_was_listed_and_until_its_check_fails(cluster, agent, tmp_path):
+    check = {"command": f"until [ -e {tmp_path}/end ]; do sleep 0.1; done; false", "timeout": "10m"}
+    cluster.grow(OURS, "db-0", join=[agent], profile="local", config={"services": {"db": {"port": 80, "check": check}}})
+    for old in ("", "db-0\n"):
+        template, path = write_blocks(tmp_path, "retained=db", old=old)
+        assert (once(agent, template, path).returncode, path.read_text("ascii")) == (0, old)
+    render = Render(agent, template, path, f"-status-file={tmp_path}/status")
+    wait_until((tmp_path / "status").exists, "the first update")
+    assert path.read_text("ascii") == "db-0\n"
+    (tmp_path / "end").touch()
+    render.wait("")
+    render.stop()
+
+
+def test_the_checksum_follows_the_contents_and_does_not_count_as_an_edit(agent, tmp_path):
+    template, path = write_blocks(tmp_path, "fallback=web")
+    sums = []
+    for state in ("failing", "passing", "failing"):
+        agent.cli("tags", f"-set=svc:web=80:{state}")
+        assert once(agent, template, path, "-checksum=# sum").returncode == 0
+        sums += re.findall(r"\n# sum (\w{16})\n\Z", path.read_text("ascii"))
+    assert sums[0] == sums[2] != sums[1]
+    agent.cli("tags", "-delete=svc:web")
+    assert "knows no instance" in once(agent, template, path, "-checksum=# sum").stdout

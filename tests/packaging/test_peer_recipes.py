@@ -58,7 +58,7 @@ def render_hosts_file(machine):
     command = re.search(r"`(serf render .*?)`", sections("render.md")["Hosts file"])[1]
     machine.write("/etc/hosts.tmpl", code_block("render.md", "localhost"))
     machine.write("/etc/systemd/system/serf-render.service",
-                  re.sub(r"serf render (.*\\\n)*.*", command, code_block("haproxy.md", "serf render")))
+                  re.sub(r"serf render (.*\\\n)*.*", command, code_block("render.md", "ExecStart")))
     machine.must("sudo systemctl enable --now serf-render")
 
 

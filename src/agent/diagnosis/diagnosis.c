@@ -9,6 +9,7 @@
 #include "json_writer.h"
 #include "service_findings.h"
 #include "service_report.h"
+#include "starting_services.h"
 #include "tag_changes.h"
 #include "utf8.h"
 #include "siphash.h"
@@ -518,6 +519,7 @@ static void write_problems(struct diagnosis *diagnosis, struct json_writer *json
     json_key(json, "findings");
     write_finding_kinds(findings, json);
     json_field_bool(json, "urgent", findings_any_urgent(findings));
+    starting_services_write(&local.services, loop_now(), status_capacity(diagnosis), json);
     if (has_space_for(diagnosis, json, sizeof ",\"settings\":" + diagnosis->settings.size)) {
         json_key(json, "settings");
         json_write_raw(json, buffer_span(&diagnosis->settings));

@@ -19,6 +19,7 @@ diagnosis_sources = files(
   'rejection_findings.c',
   'service_findings.c',
   'service_report.c',
+  'starting_services.c',
   'tag_changes.c',
   'version_report.c',
 )

@@ -3,16 +3,19 @@
  * A member event only triggers a new fetch of the whole list, so no state can drift. The list is
  * also fetched once a minute, because an agent drops records that a client does not read in time.
  * The file is left unchanged while the agent is unreachable or has not joined, and while it is
- * isolated and the file would have no servers. */
+ * isolated and the file would have no servers. kept_servers.h has the exceptions, and the rules for
+ * servers whose own agents are away. */
 #include "agent_outage.h"
 #include "agent_view.h"
 #include "files.h"
+#include "kept_servers.h"
 #include "loop.h"
 #include "member_selection.h"
 #include "member_template.h"
 #include "rendered_file.h"
 #include "saved_text.h"
 #include "shell_command.h"
+#include "starting_instances.h"
 #include "time_units.h"
 
 #include <inttypes.h>
@@ -37,6 +40,8 @@ static const char help[] =
     "                            are alive.\n"
     "  -check=COMMAND            Replace the file only if this shell command\n"
     "                            succeeds. It gets the path of the new file as $1.\n"
+    "  -checksum=TEXT            End the file with a line that has this text and a\n"
+    "                            checksum of the rest.\n"
     "  -command-timeout=0s       Kill a -check or -run command after this long. 0\n"
     "                            means no limit.\n"
     "  -escape=word              How to escape names and tags: word, json or text.\n"
@@ -58,7 +63,7 @@ static const char help[] =
     "failed.\n" CLIENT_OPTIONS_HELP;
 
 #define RESYNC_INTERVAL_NS NANOSECONDS_PER_MINUTE
-/* No event says that a list has become usable, so an unusable one is checked this often. */
+/* No event says that a list has become usable, or that a starting instance has failed its check. */
 #define RECHECK_INTERVAL_NS NANOSECONDS_PER_S
 /* -interval limits the updates of the file. A change that has not affected the file must not delay
  * one that does, so it is followed only by this pause, which bounds the load on the agent. */
@@ -88,6 +93,8 @@ struct rendering {
     enum member_list_state kept_for; /* why the last update left the file alone, if it did */
     bool was_current;                /* the last update found nothing to write or run */
     bool knows_instances;            /* see has_forgotten_instances; reset with the connection */
+    bool awaits_start;               /* the last update has kept an instance that is starting */
+    bool lists_no_peers;             /* the file is known to have at most the agent's own member */
 };
 
 /* --- the template --- */
@@ -170,9 +177,22 @@ static bool selects_own_member(const struct rendering *rendering)
            !span_equal(buffer_span(&with), buffer_span(&without));
 }
 
+/* Returns whether even an unreliable list improves the file. A machine that boots alone must get its
+ * own instance into a file that lists nothing, or only peers that may be off. */
+static bool has_nothing_to_lose(const struct rendering *rendering, const struct file_update *update)
+{
+    const struct member_list *list = &rendering->view.list;
+    size_t self = member_list_find(list, span_text(rendering->view.name));
+    if (self < list->count && update_adds_own_instance(update, &list->members[self]))
+        return true;
+    return !rendering->options->once &&
+           (rendering->lists_no_peers || span_equal(update->old, update->new) ||
+            update_replaces_no_members(update));
+}
+
 /* Returns whether the list is too unreliable to write. An isolated agent's list is still better
  * than no file, and `-once` to a terminal or pipe replaces nothing. */
-static bool must_keep_file(const struct rendering *rendering)
+static bool distrusts_list(const struct rendering *rendering)
 {
     if (rendering->view.state == MEMBER_LIST_ISOLATED)
         return rendered_file_exists(&rendering->file) && !selects_own_member(rendering);
@@ -180,38 +200,58 @@ static bool must_keep_file(const struct rendering *rendering)
            !(rendering->options->once && rendered_file_is_device(&rendering->file));
 }
 
-/* A restarted agent does not know the members that had left before, whose instances fallback= is
- * meant to keep. Until it lists any instance, the file is therefore the better source. An edited
- * template is still applied. */
-static bool has_forgotten_instances(struct rendering *rendering, struct span contents)
+/* A restarted agent does not know the members that had left before, whose instances fallback= and
+ * retained= are meant to keep. Until it lists any instance, the file is therefore the better source.
+ * An edited template is still applied. */
+static bool has_forgotten_instances(struct rendering *rendering, const struct file_update *update)
 {
-    rendering->knows_instances =
-        rendering->knows_instances ||
-        !member_template_lacks_instances(rendering->template, &rendering->view.list);
-    return !rendering->knows_instances &&
-           rendered_file_would_only_lose_lines(&rendering->file, contents, RENDERED_SIZE_MAX);
+    rendering->knows_instances = rendering->knows_instances ||
+                                 !member_template_lacks_instances(update->template, update->list) ||
+                                 !update_loses_only_forgotten_servers(update);
+    return !rendering->knows_instances;
 }
 
-static bool write_file(struct rendering *rendering, struct buffer *error)
+/* The query has a connection of its own, because it would swallow the member events. */
+static bool would_drop_starting_instance(const struct rendering *rendering,
+                                         const struct file_update *update)
+{
+    if (!update_loses_only_sole_instances(update))
+        return false;
+    struct rpc_client *client = client_options_connect(&rendering->options->client);
+    bool is_starting =
+        client && sole_instances_are_starting(client, update->template, update->list);
+    rpc_client_free(client);
+    return is_starting;
+}
+
+static bool write_file(struct rendering *rendering, const struct file_update *update,
+                       struct buffer *error)
+{
+    if (has_forgotten_instances(rendering, update))
+        return buffer_refuse(error, "the file stays as it is: the agent knows no instance yet; if "
+                                    "they are gone for good, delete the file");
+    rendering->awaits_start = would_drop_starting_instance(rendering, update);
+    enum rendered_result result = rendered_file_update(
+        &rendering->file, rendering->awaits_start ? update->old : update->new, error);
+    rendering->was_current = result == RENDERED_SAME;
+    rendering->lists_no_peers = result != RENDERED_FAILED && update->list->count == 1;
+    return result != RENDERED_FAILED;
+}
+
+static bool render_members(const struct rendering *rendering, struct buffer *contents,
+                           struct buffer *error)
 {
     const struct render_options *options = rendering->options;
-    BUFFER(contents, RENDERED_SIZE_MAX);
     BUFFER(altered, CLI_ERROR_SIZE_MAX);
     if (!member_template_render(rendering->template, &rendering->view.list, options->escape,
-                                &contents, options->escape_given ? NULL : &altered))
+                                contents, options->escape_given ? NULL : &altered))
         return buffer_refuse(error, "the file would be larger than %d MiB",
                              RENDERED_SIZE_MAX >> 20);
     if (altered.size > 0)
         advise("the default escaping has replaced characters with _ in %s; use -escape=text to "
                "keep them, or -escape=word to silence this warning",
                buffer_text(&altered));
-    if (has_forgotten_instances(rendering, buffer_span(&contents)))
-        return buffer_refuse(error, "the file stays as it is: the agent knows no instance yet; if "
-                                    "they are gone for good, delete the file");
-    enum rendered_result result =
-        rendered_file_update(&rendering->file, buffer_span(&contents), error);
-    rendering->was_current = result == RENDERED_SAME;
-    return result != RENDERED_FAILED;
+    return true;
 }
 
 /* Updates the file from the current view. Returns false with the reason in `error`, which stays
@@ -220,8 +260,18 @@ static bool update_file(struct rendering *rendering, struct buffer *error)
 {
     const struct agent_view *view = &rendering->view;
     enum member_list_state before = rendering->kept_for;
-    rendering->was_current = false;
-    rendering->kept_for = must_keep_file(rendering) ? view->state : MEMBER_LIST_USABLE;
+    BUFFER(old, RENDERED_SIZE_MAX);
+    BUFFER(contents, RENDERED_SIZE_MAX);
+    rendering->was_current = rendering->awaits_start = false;
+    rendering->kept_for = MEMBER_LIST_USABLE;
+    if (!render_members(rendering, &contents, error))
+        return false;
+    bool has_old = rendered_file_read(&rendering->file, &old);
+    const struct file_update update = {rendering->template, &view->list, rendering->options->escape,
+                                       has_old ? buffer_span(&old) : SPAN_EMPTY,
+                                       buffer_span(&contents)};
+    if (distrusts_list(rendering) && !(has_old && has_nothing_to_lose(rendering, &update)))
+        rendering->kept_for = view->state;
     if (rendering->kept_for != MEMBER_LIST_USABLE && rendering->kept_for == before)
         return false;
     if ((int64_t)view->alive < rendering->options->alive)
@@ -234,7 +284,7 @@ static bool update_file(struct rendering *rendering, struct buffer *error)
         return buffer_refuse(error, "the file stays as it is: the agent is isolated, and the new "
                                     "file would have no servers; if its peers are gone for good, "
                                     "remove them with serf force-leave");
-    return write_file(rendering, error);
+    return write_file(rendering, &update, error);
 }
 
 /* --- the agent --- */
@@ -268,7 +318,7 @@ static void disconnect(struct rendering *rendering)
 {
     rpc_client_free(rendering->client);
     rendering->client = NULL;
-    rendering->knows_instances = false;
+    rendering->knows_instances = rendering->lists_no_peers = false;
 }
 
 static uint64_t pause_after_update(const struct rendering *rendering)
@@ -284,7 +334,7 @@ static bool wait_for_change(struct rendering *rendering, struct buffer *error)
 {
     uint64_t now = loop_now(), pause = now + pause_after_update(rendering);
     uint64_t latest = now + RESYNC_INTERVAL_NS > pause ? now + RESYNC_INTERVAL_NS : pause;
-    if (rendering->kept_for != MEMBER_LIST_USABLE)
+    if (rendering->kept_for != MEMBER_LIST_USABLE || rendering->awaits_start)
         pause = latest = now + RECHECK_INTERVAL_NS;
     buffer_reset(error);
     for (; !reload_requested; now = loop_now()) {
@@ -417,6 +467,7 @@ static int run(int argc, char **argv)
         {"agent-timeout", FLAG_DURATION, &options.agent_timeout, NULL},
         {"alive", FLAG_INTEGER, &options.alive, NULL},
         {"check", FLAG_STRING, &options.file.check, NULL},
+        {"checksum", FLAG_STRING, &options.file.checksum, NULL},
         {"command-timeout", FLAG_DURATION, &options.file.command_timeout, NULL},
         {"escape", FLAG_STRING, &escape, NULL},
         {"in-place", FLAG_BOOL, &options.file.in_place, NULL},

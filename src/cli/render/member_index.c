@@ -114,6 +114,11 @@ static bool add_services(struct member_index *index, const struct rpc_member *me
     return true;
 }
 
+static bool has_left(const struct rpc_member *member)
+{
+    return span_equal_text(member->status, "leaving") || span_equal_text(member->status, "left");
+}
+
 /* Returns whether an instance fails its check or has lost its agent to a graceful leave, and
  * nothing else speaks against it. `own_state` is that of its tag, because a failing machine would
  * hide that it is on standby. */
@@ -125,7 +130,7 @@ static bool is_fallback(const struct rpc_member *member, enum health_state machi
         return false;
     if (member_is_alive(member))
         return machine_state == HEALTH_FAILING || own_state == HEALTH_FAILING;
-    return span_equal_text(member->status, "leaving") || span_equal_text(member->status, "left");
+    return has_left(member);
 }
 
 static bool add_fallbacks(struct member_index *index, const struct rpc_member *member,
@@ -175,6 +180,55 @@ void member_index_fini(struct member_index *index)
 {
     free(index->entries);
     buffer_fini(&index->values);
+}
+
+/* --- retained instances --- */
+
+static bool find_instance(const struct rpc_member *member, struct span name,
+                          struct service *instance)
+{
+    struct member_health health = member_health_of(member);
+    return member_health_find_service(&health, name, instance);
+}
+
+size_t sole_instance_find(const struct member_list *list, struct span service)
+{
+    size_t found = list->count;
+    for (size_t i = 0; i < list->count; i++) {
+        if (!find_instance(&list->members[i], service, &(struct service){0}))
+            continue;
+        if (found < list->count)
+            return list->count;
+        found = i;
+    }
+    return found;
+}
+
+bool instance_may_be_starting(const struct rpc_member *member, struct span service)
+{
+    struct service instance;
+    return member_is_alive(member) && find_instance(member, service, &instance) &&
+           (instance.state == HEALTH_FAILING || instance.state == HEALTH_STANDBY);
+}
+
+bool member_index_retain(struct member_index *index, const struct member_list *list,
+                         struct span service, bool presume_starting)
+{
+    size_t sole = sole_instance_find(list, service);
+    for (size_t i = 0; i < list->count; i++) {
+        const struct rpc_member *member = &list->members[i];
+        struct service instance;
+        if (!find_instance(member, service, &instance))
+            continue;
+        bool only_lacks_agent = (has_left(member) && instance.state == HEALTH_PASSING) ||
+                                (presume_starting && instance_may_be_starting(member, service));
+        if (!eligible_for_work(instance.fitness) && !(i == sole && only_lacks_agent))
+            continue;
+        if (!add_entry(index, (struct index_entry){FIELD_RETAINED, SPAN_EMPTY, service, i}))
+            return false;
+    }
+    sort_and_deduplicate(index);
+    return true;
 }
 
 /* --- searching --- */

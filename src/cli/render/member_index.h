@@ -19,12 +19,13 @@ enum member_field {
     FIELD_SERVICE,  /* has a value for each healthy service */
     FIELD_DECLARES, /* has a value for each service, in any state */
     FIELD_FALLBACK, /* has a value for each service that is unhealthy, but may still answer */
+    FIELD_RETAINED, /* like FIELD_SERVICE, and see member_index_retain */
 };
 
 /* Returns whether the field's values are service names, which are compared regardless of case. */
 static inline bool member_field_is_service(enum member_field field)
 {
-    return field == FIELD_SERVICE || field == FIELD_DECLARES || field == FIELD_FALLBACK;
+    return field >= FIELD_SERVICE;
 }
 
 /* Appends the unescaped value of a field before FIELD_TAG. */
@@ -49,6 +50,20 @@ struct member_index {
  * member_index_fini in either case. */
 bool member_index_init(struct member_index *index, const struct member_list *list);
 void member_index_fini(struct member_index *index);
+
+/* Returns the position of the only member that declares the service, in any state and whether or not
+ * it is alive. Returns list->count if there is none, or more than one. */
+size_t sole_instance_find(const struct member_list *list, struct span service);
+
+/* Returns whether the instance looks as it does between the start of its agent and the first results
+ * of its checks: alive, and failing or on standby. */
+bool instance_may_be_starting(const struct rpc_member *member, struct span service);
+
+/* Adds the entries of FIELD_RETAINED for one service: its healthy instances, or its only one if that
+ * was healthy when its agent left. With `presume_starting`, the only one also counts if it may be
+ * starting. Returns false if memory runs out. */
+bool member_index_retain(struct member_index *index, const struct member_list *list,
+                         struct span service, bool presume_starting);
 
 /* Returns the position in the list of the first member at or after `from` that meets all `count`
  * conditions, or the number of members if there is none. */

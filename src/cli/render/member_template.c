@@ -82,6 +82,8 @@ static bool parse_condition(struct span word, struct member_condition *condition
         condition->field = FIELD_DECLARES;
     else if (span_equal_text(name, "fallback"))
         condition->field = FIELD_FALLBACK;
+    else if (span_equal_text(name, "retained"))
+        condition->field = FIELD_RETAINED;
     else
         return parse_field(name, &condition->field, &condition->key);
     return true;
@@ -136,9 +138,10 @@ static const char *validate_value(enum member_field field, struct span value)
     return "is not a member status; expected alive, leaving, left or failed";
 }
 
-static bool selects_fallbacks(const struct member_condition *condition)
+static bool covers_departed_members(const struct member_condition *condition)
 {
-    return condition->field == FIELD_FALLBACK && !condition->negated;
+    return (condition->field == FIELD_FALLBACK || condition->field == FIELD_RETAINED) &&
+           !condition->negated;
 }
 
 static bool add_condition(struct template_reader *reader, struct member_condition condition)
@@ -171,7 +174,8 @@ static bool read_conditions(struct template_reader *reader, struct part *each)
             return refuse(reader, word, fault);
         if (!add_condition(reader, condition))
             return false;
-        has_status = has_status || condition.field == FIELD_STATUS || selects_fallbacks(&condition);
+        has_status =
+            has_status || condition.field == FIELD_STATUS || covers_departed_members(&condition);
         if (member_field_is_service(condition.field) && !condition.negated &&
             !reader->block_service.size)
             reader->block_service = condition.value;
@@ -445,11 +449,11 @@ void member_template_advise(const struct member_template *template, const char *
 bool member_template_lacks_instances(const struct member_template *template,
                                      const struct member_list *list)
 {
-    bool has_fallbacks = false;
+    bool covers_any = false;
     for (size_t i = 0; i < template->condition_count; i++) {
-        if (!selects_fallbacks(&template->conditions[i]))
+        if (!covers_departed_members(&template->conditions[i]))
             continue;
-        has_fallbacks = true;
+        covers_any = true;
         for (size_t j = 0; j < list->count; j++) {
             struct member_health health = member_health_of(&list->members[j]);
             struct service service;
@@ -457,7 +461,24 @@ bool member_template_lacks_instances(const struct member_template *template,
                 return false;
         }
     }
-    return has_fallbacks;
+    return covers_any;
+}
+
+bool member_template_next_block(const struct member_template *template, size_t *position,
+                                struct template_block *block)
+{
+    while (*position < template->count && template->parts[*position].kind != PART_EACH)
+        ++*position;
+    if (*position == template->count)
+        return false;
+    const struct part *each = &template->parts[(*position)++];
+    *block = (struct template_block){0};
+    for (size_t i = 0; i < each->condition_count && block->service.size == 0; i++) {
+        const struct member_condition *condition = &template->conditions[each->first_condition + i];
+        if (member_field_is_service(condition->field) && !condition->negated)
+            *block = (struct template_block){condition->value, condition->field == FIELD_RETAINED};
+    }
+    return true;
 }
 
 void member_template_free(struct member_template *template)
@@ -599,7 +620,8 @@ static size_t next_directive(const struct member_template *template, size_t posi
 static bool selects_service(const struct member_condition *conditions, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (conditions[i].field == FIELD_SERVICE && !conditions[i].negated)
+        if ((conditions[i].field == FIELD_SERVICE || conditions[i].field == FIELD_RETAINED) &&
+            !conditions[i].negated)
             return true;
     return false;
 }
@@ -656,7 +678,7 @@ static size_t write_block(const struct rendering *rendering, size_t each)
         if (i == rendering->list->count)
             break;
         const struct rpc_member *member = &rendering->list->members[i];
-        if (steers_traffic && !receives_traffic(member_health_of(member).fitness, any_is_fit))
+        if (any_is_fit && !fit_for_traffic(member_health_of(member).fitness))
             continue;
         if (written++ > 0 && template->parts[between].kind == PART_BETWEEN)
             write_section(rendering, between + 1, member, written);
@@ -667,17 +689,50 @@ static size_t write_block(const struct rendering *rendering, size_t each)
     return end + 1;
 }
 
-bool member_template_render(struct member_template *template, const struct member_list *list,
-                            enum template_escape escape, struct buffer *out, struct buffer *altered)
+/* `rendering` has no index yet. */
+static bool render(struct rendering rendering, bool presume_starting)
 {
+    const struct member_template *template = rendering.template;
     SCOPED(member_index_fini) struct member_index index;
-    if (!member_index_init(&index, list))
+    if (!member_index_init(&index, rendering.list))
         return false;
-    const struct rendering rendering = {template, list, &index, escape, out, altered};
+    for (size_t i = 0; i < template->condition_count; i++)
+        if (template->conditions[i].field == FIELD_RETAINED &&
+            !member_index_retain(&index, rendering.list, template->conditions[i].value,
+                                 presume_starting))
+            return false;
+    rendering.index = &index;
     for (size_t position = 0; position < template->count;) {
         position = write_section(&rendering, position, NULL, 0);
         if (position < template->count)
             position = write_block(&rendering, position);
     }
-    return !out->failed;
+    return !rendering.out->failed;
+}
+
+bool member_template_render(struct member_template *template, const struct member_list *list,
+                            enum template_escape escape, struct buffer *out, struct buffer *altered)
+{
+    return render((struct rendering){template, list, NULL, escape, out, altered}, false);
+}
+
+bool member_template_render_presuming(struct member_template *template,
+                                      const struct member_list *list, enum template_escape escape,
+                                      struct buffer *out)
+{
+    struct template_block block;
+    for (size_t position = 0; member_template_next_block(template, &position, &block);)
+        if (block.retains)
+            return render((struct rendering){template, list, NULL, escape, out, NULL}, true);
+    return false;
+}
+
+bool member_template_render_empty(struct span text, struct buffer *out, struct buffer *error)
+{
+    struct member_template *template = member_template_new(text, NULL, error);
+    if (!template)
+        return false;
+    bool good = member_template_render(template, &(struct member_list){0}, ESCAPE_WORD, out, NULL);
+    member_template_free(template);
+    return good || buffer_refuse(error, "out of memory");
 }

@@ -40,10 +40,19 @@ void member_template_free(struct member_template *template);
  * `name` says where the template comes from. */
 void member_template_advise(const struct member_template *template, const char *name);
 
-/* Returns true if the template has fallback= conditions, and no member of the list declares any of
- * their services, in any state. */
+/* Returns true if the template has fallback= or retained= conditions, and no member of the list
+ * declares any of their services, in any state. */
 bool member_template_lacks_instances(const struct member_template *template,
                                      const struct member_list *list);
+
+struct template_block {
+    struct span service; /* the first that it selects, or empty */
+    bool retains;        /* it does so with retained= */
+};
+
+/* Iterates over the blocks, from a `position` of 0. Returns false after the last one. */
+bool member_template_next_block(const struct member_template *template, size_t *position,
+                                struct template_block *block);
 
 /* Appends the output for the members, in the order of the list. Returns false if memory runs out or
  * the output exceeds the maximum size of `out`.
@@ -53,5 +62,14 @@ bool member_template_lacks_instances(const struct member_template *template,
 bool member_template_render(struct member_template *template, const struct member_list *list,
                             enum template_escape escape, struct buffer *out,
                             struct buffer *altered);
+
+/* Likewise, but retained= also selects an only instance whose agent may be starting. Returns false
+ * if the template has no such condition. */
+bool member_template_render_presuming(struct member_template *template,
+                                      const struct member_list *list, enum template_escape escape,
+                                      struct buffer *out);
+
+/* Parses `text`, and appends its output for no members. Returns false with the reason in `error`. */
+bool member_template_render_empty(struct span text, struct buffer *out, struct buffer *error);
 
 #endif

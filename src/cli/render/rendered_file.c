@@ -4,10 +4,11 @@
 #include "duration.h"
 #include "files.h"
 #include "shell_command.h"
-#include "words.h"
+#include "siphash.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -160,19 +161,32 @@ static bool has_contents(const struct rendered_file *file, struct span contents)
     return file_read(file->path, &old, IGNORED_ERROR) && span_equal(buffer_span(&old), contents);
 }
 
-bool rendered_file_would_only_lose_lines(const struct rendered_file *file, struct span contents,
-                                         size_t size_max)
+/* --- -checksum --- */
+
+/* The line is the same for the same contents, so the hash has a fixed key. */
+static void append_with_checksum(const struct rendered_file *file, struct span contents,
+                                 struct buffer *out)
 {
-    BUFFER(old, size_max);
-    if (is_device(file->path) || !file_read(file->path, &old, IGNORED_ERROR) ||
-        old.size <= contents.size)
+    buffer_append_span(out, contents);
+    buffer_printf(out, "\n%s %016" PRIx64 "\n", file->checksum,
+                  siphash(&(struct siphash_key){0}, contents));
+}
+
+static size_t checksum_line_size(const struct rendered_file *file)
+{
+    return strlen(file->checksum) + strlen("\n 0123456789abcdef\n");
+}
+
+bool rendered_file_read(const struct rendered_file *file, struct buffer *contents)
+{
+    if (is_device(file->path) || !file_read(file->path, contents, IGNORED_ERROR))
         return false;
-    struct span rest = buffer_span(&old), wanted, line;
-    while (take_line(&contents, &wanted))
-        do {
-            if (!take_line(&rest, &line))
-                return false;
-        } while (!span_equal(line, wanted));
+    if (!file->checksum || contents->size < checksum_line_size(file))
+        return true;
+    size_t size = contents->size - checksum_line_size(file);
+    if (contents->data[size] == '\n' &&
+        span_starts_with(span_from(buffer_span(contents), size + 1), file->checksum))
+        buffer_truncate(contents, size);
     return true;
 }
 
@@ -203,8 +217,8 @@ static bool is_run_due(const struct rendered_file *file)
     return file->run_due || (file->run && access(buffer_text(&marker), F_OK) == 0);
 }
 
-enum rendered_result rendered_file_update(struct rendered_file *file, struct span contents,
-                                          struct buffer *error)
+static enum rendered_result update(struct rendered_file *file, struct span contents,
+                                   struct buffer *error)
 {
     bool due = is_run_due(file);
     if (!apply_mode(file, error))
@@ -226,4 +240,17 @@ enum rendered_result rendered_file_update(struct rendered_file *file, struct spa
     }
     set_run_due(file, false);
     return RENDERED_REPLACED;
+}
+
+enum rendered_result rendered_file_update(struct rendered_file *file, struct span contents,
+                                          struct buffer *error)
+{
+    if (!file->checksum)
+        return update(file, contents, error);
+    BUFFER(whole, contents.size + checksum_line_size(file) + 1); /* printf needs a NUL */
+    append_with_checksum(file, contents, &whole);
+    if (!whole.failed)
+        return update(file, buffer_span(&whole), error);
+    buffer_append_text(error, "out of memory");
+    return RENDERED_FAILED;
 }

@@ -13,6 +13,7 @@ struct rendered_file {
     const char *path;
     const char *check; /* -check: shell command that gets a temporary copy as $1, or NULL */
     const char *run;   /* -run: shell command to run after a change, with `path` as $1, or NULL */
+    const char *checksum;    /* -checksum: begins a last line with a hash of the rest, or NULL */
     int64_t command_timeout; /* for `check` and `run`, in nanoseconds; 0 for no limit */
     bool in_place;           /* keep the inode instead of renaming a new file over it */
     bool has_mode;           /* -mode: the file gets exactly `mode`, even if it exists */
@@ -40,10 +41,9 @@ bool rendered_file_is_device(const struct rendered_file *file);
 /* Returns true if there are contents that an update would replace. */
 bool rendered_file_exists(const struct rendered_file *file);
 
-/* Returns true if `contents` are those of the regular file, less at least one line. A file of more
- * than `size_max` bytes is not examined. */
-bool rendered_file_would_only_lose_lines(const struct rendered_file *file, struct span contents,
-                                         size_t size_max);
+/* Fills the empty buffer `contents` from the regular file, without the line of its checksum. Returns
+ * false if there is no such file, or it does not fit. */
+bool rendered_file_read(const struct rendered_file *file, struct buffer *contents);
 
 /* Installs handlers for SIGINT and SIGTERM that stop a running command, remove the temporary copy
  * and exit. If `is_done`, a signal is the normal way to stop and the status is 0. Otherwise it is 128 plus the signal number,

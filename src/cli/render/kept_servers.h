@@ -1,0 +1,32 @@
+/* The rules by which `serf render` keeps servers that its agent cannot vouch for (docs/render.md).
+ *
+ * The file is the only memory that survives a restart of both the agent and the command, so the rules
+ * compare its text with what the template gives now. They do no I/O. */
+#ifndef CLI_KEPT_SERVERS_H
+#define CLI_KEPT_SERVERS_H
+
+#include "member_template.h"
+
+struct file_update {
+    struct member_template *template;
+    const struct member_list *list;
+    enum template_escape escape;
+    struct span old, new; /* the file's contents, and the rendering of `list` */
+};
+
+/* Returns whether the old file is what the template gives for no members. */
+bool update_replaces_no_members(const struct file_update *update);
+
+/* Returns whether the update adds `self`, which the old file lacks, and leaves no block without a
+ * server: each block is about a service, and that service is healthy on `self`. */
+bool update_adds_own_instance(const struct file_update *update, const struct rpc_member *self);
+
+/* For a list with member_template_lacks_instances: returns whether the update would only remove
+ * lines, none of which is about a member that the agent knows. */
+bool update_loses_only_forgotten_servers(const struct file_update *update);
+
+/* Returns whether the old file differs only in that it has the only instance of a retained= service,
+ * whose member is alive and not in maintenance. Its agent may then be starting. */
+bool update_loses_only_sole_instances(const struct file_update *update);
+
+#endif
