@@ -115,6 +115,7 @@ groups:
         expr: >-
           max by (job, kind) (serf_findings{kind!~"maintenance|versions-mixed",
           kind!~"cut-off|failed|failed-together|flapping|queue-long|label-differs|plaintext-accepted|file-unsaved",
+          kind!~"proxy-failing|proxy-blocked|proxy-empty|certificate-expired",
           kind!~"service-down|job-failing|events-missed|events-dropped|handler-interrupted"}) > 0
           unless on (job, kind) (count_over_time((
           max by (job, kind) (serf_findings{kind=~"check-failing|service-failing"}) > 0)[1h:1m]) < 60
@@ -151,6 +152,14 @@ groups:
         annotations:
           summary: An instance of {{ $labels.service }} in {{ $labels.job }} has missed a deploy.
           description: Run `serf deploy -catch-up {{ $labels.service }}`. `serf status` names the instance.
+      - alert: SerfProxyFailing
+        expr: max by (job, kind) (serf_findings{kind=~"proxy-failing|proxy-blocked|proxy-empty|certificate-expired"}) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: A proxy of {{ $labels.job }} has a problem that visitors may see ({{ $labels.kind }}).
+          description: "`serf status -all` names the proxy, and the instance or the certificate."
       # The gauge drops for a few seconds at each retry of the job.
       - alert: SerfJobFailing
         expr: max by (job, name) (max_over_time(serf_job_failing[1m])) > 0

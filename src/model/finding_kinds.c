@@ -132,6 +132,20 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "Look for the reason in the output of `serf run` on that member. After the repair, "
         "restart that command.",
         .properties = FINDING_IS_FROM_TAGS, .subject_key = "job"},
+    [FINDING_PROXY_FAILING] = {.name = "proxy-failing", .fix =
+        "Look for the reason with `journalctl -u 'serf-proxy*'` there.",
+        .subject_key = "service"},
+    [FINDING_PROXY_BLOCKED] = {.name = "proxy-blocked", .fix =
+        "Let the proxy through the firewall to that port, and make the service listen on that "
+        "address, not only on 127.0.0.1.",
+        .subject_key = "service"},
+    [FINDING_PROXY_EMPTY] = {.name = "proxy-empty", .fix =
+        "Set up an instance with `serf setup service -port=PORT`. If the name is wrong or the "
+        "service is meant to be gone, run `serf setup proxy -remove NAME` there.",
+        .subject_key = "service"},
+    [FINDING_CERTIFICATE_EXPIRED] = {.name = "certificate-expired", .fix =
+        "Renew it, and run `systemctl reload 'serf-proxy@*'` there.",
+        .subject_key = "service"},
 };
 /* clang-format on */
 

@@ -2,6 +2,7 @@ model_sources = files(
   'deploy_stamp.c',
   'finding_kinds.c',
   'job_tags.c',
+  'proxy_report.c',
   'release_version.c',
   'rendezvous.c',
   'service_tags.c',

@@ -337,3 +337,10 @@ def test_the_documented_rule_reports_only_a_long_maintenance(tmp_path, maintenan
     rules = tmp_path / "maintenance.yaml"
     rules.write_text(re.search(r"(?s)```yaml\n(groups:\n  - name: serf-maintenance.*?)```", page)[1], "utf-8")
     check_alerts(tmp_path, on_all_pods("serf_maintenance", maintenance), expected, minute=300, during="5h", rules=rules)
+
+
+@pytest.mark.parametrize("kind", ["proxy-failing", "proxy-blocked", "proxy-empty", "certificate-expired"])
+def test_a_problem_of_a_proxy_raises_one_alert_at_once(tmp_path, kind):
+    inputs = [series("serf_findings", 1, PODS[0], FAMILIES[0], kind=kind)]
+    for minute in (2, 25):
+        check_alerts(tmp_path, inputs, [f'alertname="SerfProxyFailing", kind="{kind}"'], minute=minute)

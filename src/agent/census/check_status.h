@@ -21,6 +21,7 @@ struct check_status {
     /* Why the last failed run failed, and an excerpt of its output. Both may be empty, have no
      * secrets of the check's definition, and are safe to print. */
     const char *reason, *output;
+    const struct proxy_report *proxy; /* NULL unless it is the check of a proxy, and has run */
 };
 
 /* Returns whether the check has run and failed, and that is a problem. */

@@ -14,6 +14,7 @@
 #include "command_check.h"
 #include "deploy_stamp.h"
 #include "network_check.h"
+#include "proxy_report.h"
 #include "service_tags.h"
 #include "socket_address.h"
 
@@ -50,6 +51,7 @@ struct check {
     uint64_t watched_until; /* by a rollout */
     bool failed_early_run;  /* the last run failed, and did not count toward the threshold */
     struct buffer title, reason, output;
+    struct proxy_report proxy;
 };
 
 struct checks {
@@ -108,6 +110,15 @@ static void remember_failure(struct check *check, const struct check_result *res
     check->status->reason = buffer_text(&check->reason);
     check->status->output = buffer_text(&check->output);
     check->status->failures++;
+}
+
+static void remember_proxy_report(struct check *check, const struct check_result *result)
+{
+    bool is_proxy = check->status->service &&
+                    span_starts_with(span_text(check->spec->command), PROXY_CHECK_PREFIX);
+    check->status->proxy = is_proxy ? &check->proxy : NULL;
+    if (is_proxy && result->passed)
+        proxy_report_update(&check->proxy, result->output, loop_now());
 }
 
 static void log_failure(const struct check *check, enum log_level level, const char *verb)
@@ -217,6 +228,7 @@ static void on_result(void *context, const struct check_result *result)
     check->status->redirect = result->redirect;
     if (!result->passed)
         remember_failure(check, result);
+    remember_proxy_report(check, result);
     check_trial_count(&check->trial, loop_now(), check->run_began, result->passed);
     check->failed_early_run =
         !result->passed && !status->service && status->passing && check->run_began < check->run_due;

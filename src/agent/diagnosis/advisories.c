@@ -1,6 +1,9 @@
 /* Writes the advisories as JSON, for the agent's own report and for `serf status -all`. */
 #include "advisories.h"
 
+#include "proxy_report.h"
+#include "version_report.h"
+
 struct output {
     struct json_writer *json;
     size_t size_max;
@@ -81,6 +84,27 @@ static void write_misplaced_listeners(struct output *output, struct misplaced_li
     end_section(&section);
 }
 
+/* One that has expired is a finding. */
+static void write_expiring_certificates(struct output *output, const struct local_services *local,
+                                        int64_t unix_now)
+{
+    struct section section = {.output = output, .key = "expiring_certificates"};
+    for (size_t i = 0; i < local->check_count; i++) {
+        const struct proxy_report *proxy = local->checks[i].proxy;
+        for (size_t j = 0; proxy && j < proxy->certificate_count; j++) {
+            if (certificate_has_expired(&proxy->certificates[j], unix_now))
+                continue;
+            struct json_writer *json = begin_entry(&section);
+            json_begin_object(json);
+            json_field_text(json, "file", proxy->certificates[j].file);
+            json_field_time(json, "expires", proxy->certificates[j].ends);
+            json_end_object(json);
+            end_entry(&section);
+        }
+    }
+    end_section(&section);
+}
+
 static void write_awaiting_restart(struct output *output, struct text_list settings)
 {
     struct section section = {.output = output, .key = "awaiting_restart"};
@@ -135,6 +159,7 @@ size_t advisories_write_json(const struct serf *serf, const struct local_health 
         return 0;
     write_unreachable(&output, serf, now);
     write_misplaced_listeners(&output, local->misplaced_listeners);
+    write_expiring_certificates(&output, &local->services, unix_time_of(now));
     write_awaiting_restart(&output, local->awaiting_restart);
     write_mixed_versions(&output, census);
     write_releases(&output, local, "outdated", is_outdated);

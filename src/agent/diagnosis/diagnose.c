@@ -10,6 +10,7 @@
 #include "network_findings.h"
 #include "path_findings.h"
 #include "process_findings.h"
+#include "proxy_findings.h"
 #include "rejection_findings.h"
 #include "service_findings.h"
 
@@ -34,6 +35,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_flapping_members(input, findings);
     find_mixed_versions(input, findings);
     find_lost_events(input, findings);
+    find_proxy_problems(input, findings);
     find_service_problems(input, findings);
     find_job_problems(input, findings);
     find_local_problems(input, findings);

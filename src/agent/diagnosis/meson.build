@@ -16,6 +16,7 @@ diagnosis_sources = files(
   'network_findings.c',
   'path_findings.c',
   'process_findings.c',
+  'proxy_findings.c',
   'rejection_findings.c',
   'service_findings.c',
   'service_report.c',
@@ -25,6 +26,6 @@ diagnosis_sources = files(
 )
 diagnosis_includes = include_directories('.')
 diagnosis_library = static_library('diagnosis', diagnosis_sources, include_directories: diagnosis_includes,
-  dependencies: [node, metrics])
+  dependencies: [node, metrics, rpc])
 diagnosis = declare_dependency(link_with: diagnosis_library, include_directories: diagnosis_includes,
-  dependencies: [node, metrics])
+  dependencies: [node, metrics, rpc])

@@ -38,6 +38,13 @@ void status_write_listener(const json_t *listener, struct styled_text *text)
                   SPAN_PRINT(text_of(listener, "published")));
 }
 
+void status_write_certificate(const json_t *certificate, struct styled_text *text)
+{
+    styled_printf(text, STYLE_WARNING, "%.*s expires at %.*s",
+                  SPAN_PRINT(text_of(certificate, "file")),
+                  SPAN_PRINT(text_of(certificate, "expires")));
+}
+
 /* --- the kinds --- */
 
 /* Reports about the same subject, which share a line. */
@@ -102,6 +109,24 @@ static void write_misplaced_listener(const struct group *group, struct styled_te
     status_write_names(others, NAMES_SHOWN, json_array_size(others), text);
 }
 
+static struct span file_of(const json_t *entry)
+{
+    return text_of(entry, "file");
+}
+
+/* Each member may have its own certificate under that name, and the line gives the first to end. */
+static void write_expiring_certificate(const struct group *group, struct styled_text *text)
+{
+    const json_t *entry, *first = json_array_get(group->entries, 0);
+    size_t i;
+    json_array_foreach (group->entries, i, entry)
+        if (span_compare(text_of(entry, "expires"), text_of(first, "expires")) < 0)
+            first = entry;
+    status_write_certificate(first, text);
+    styled_put(text, STYLE_WARNING, span_text(" on "));
+    write_reporters(group, text);
+}
+
 static struct span name_of(const json_t *entry)
 {
     return span_text(json_string_value(entry));
@@ -143,6 +168,8 @@ static const struct advisory_kind {
     {"unreachable", held_down_member, "Unreachable", write_held_down_member, HOLD_DOWN_FIX},
     {"misplaced_listeners", service_of, "Listener", write_misplaced_listener,
      MISPLACED_LISTENER_FIX},
+    {"expiring_certificates", file_of, "Certificate", write_expiring_certificate,
+     EXPIRING_CERTIFICATE_FIX},
     {"awaiting_restart", name_of, "Restart needed", write_setting, NULL},
     {"mixed_versions", name_of, "Mixed versions", write_mixed_service, MIXED_VERSIONS_FIX},
     {"outdated", name_of, "Outdated", write_outdated_service, OUTDATED_FIX},

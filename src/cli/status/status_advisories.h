@@ -11,6 +11,7 @@
 #define HOLD_DOWN_FIX                                                                              \
     "A held-down machine answers again, but has dropped out repeatedly. Check its link for "       \
     "packet loss."
+#define EXPIRING_CERTIFICATE_FIX "Renew it, and run `systemctl reload 'serf-proxy@*'` there."
 #define MISPLACED_LISTENER_FIX                                                                     \
     "Make the service listen on its published address, unless NAT forwards that port."
 #define MIXED_VERSIONS_FIX "To bring all instances to one version, run: serf deploy SERVICE VERSION"
@@ -26,6 +27,9 @@ uint32_t status_held_down_seconds(const json_t *unreachable, struct span member)
 
 /* Writes "listens on ADDRESS, but is published at ADDRESS" for an entry of "misplaced_listeners". */
 void status_write_listener(const json_t *listener, struct styled_text *text);
+
+/* Writes "FILE expires at TIME" for an entry of "expiring_certificates". */
+void status_write_certificate(const json_t *certificate, struct styled_text *text);
 
 /* Writes the advisories in the result of status_all_fetch, each once, with the members that report
  * it. Returns whether there are any. */

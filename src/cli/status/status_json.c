@@ -153,6 +153,7 @@ void status_write_json(const struct status_report *report, const struct status_c
     if (report->unreachable > 0)
         write_members(&json, "unreachable", report, status_is_unreachable);
     write_unless_empty(&json, "misplaced_listeners", report->misplaced_listeners);
+    write_unless_empty(&json, "expiring_certificates", report->expiring_certificates);
     write_unless_empty(&json, "awaiting_restart", report->awaiting_restart);
     write_unless_empty(&json, "mixed_versions", report->mixed_versions);
     write_unless_empty(&json, "outdated", report->outdated);

@@ -67,6 +67,7 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     report->jobs = json_incref(json_object_get(root, "jobs"));
     report->verdicts = json_incref(json_object_get(root, "unreachable"));
     report->misplaced_listeners = json_incref(json_object_get(root, "misplaced_listeners"));
+    report->expiring_certificates = json_incref(json_object_get(root, "expiring_certificates"));
     report->awaiting_restart = json_incref(json_object_get(root, "awaiting_restart"));
     report->mixed_versions = json_incref(json_object_get(root, "mixed_versions"));
     report->outdated = json_incref(json_object_get(root, "outdated"));
@@ -111,6 +112,7 @@ void status_report_fini(struct status_report *report)
     json_decref(report->jobs);
     json_decref(report->verdicts);
     json_decref(report->misplaced_listeners);
+    json_decref(report->expiring_certificates);
     json_decref(report->awaiting_restart);
     json_decref(report->mixed_versions);
     json_decref(report->outdated);
@@ -185,6 +187,7 @@ void status_next_steps(const struct status_report *report, const struct status_c
          "Restart the failed members, or remove them: serf force-leave -prune NAME"},
         {is_any_held_down(report), HOLD_DOWN_FIX},
         {json_array_size(report->misplaced_listeners) > 0, MISPLACED_LISTENER_FIX},
+        {json_array_size(report->expiring_certificates) > 0, EXPIRING_CERTIFICATE_FIX},
         {json_array_size(report->outdated) > 0 || any_service_has(report, "outdated"),
          OUTDATED_FIX},
         {json_array_size(report->mixed_versions) > 0, MIXED_VERSIONS_FIX},

@@ -33,7 +33,7 @@ struct status_report {
     json_t *jobs;     /* the same */
     /* Owned arrays of advisories (status_advisories.h). Each is NULL if there are none. */
     json_t *verdicts; /* the agent's array "unreachable" */
-    json_t *misplaced_listeners, *awaiting_restart;
+    json_t *misplaced_listeners, *awaiting_restart, *expiring_certificates;
     json_t *mixed_versions, *outdated, *full_tags;
 };
 

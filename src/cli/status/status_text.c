@@ -136,6 +136,19 @@ static void write_awaiting_restart(const struct status_report *report, struct st
     styled_end_line(text);
 }
 
+static void write_expiring_certificates(const struct status_report *report,
+                                        struct styled_text *text)
+{
+    const json_t *certificate;
+    size_t i;
+    json_array_foreach (report->expiring_certificates, i, certificate) {
+        begin_line(text, "Proxy");
+        styled_put(text, STYLE_WARNING, span_text("certificate "));
+        status_write_certificate(certificate, text);
+        styled_end_line(text);
+    }
+}
+
 void status_write_summary(const struct status_report *report, const struct status_context *context,
                           struct styled_text *text)
 {
@@ -145,6 +158,7 @@ void status_write_summary(const struct status_report *report, const struct statu
     write_encryption(report, context, text);
     write_files(report, text);
     write_awaiting_restart(report, text);
+    write_expiring_certificates(report, text);
 }
 
 /* --- the problems --- */

@@ -16,6 +16,7 @@ const members = new Map();  // name -> entry of v1/members
 const places = new Map();   // name -> entry of v1/coordinates
 let history = [], began;    // entries of v1/history, oldest first, and its start time
 let self = "", stats = null, findings = [], services = [], jobs = [], revision = "";
+let certificates = [];  // of this machine's proxies, if they are near their end
 let lastResponse = 0, problem = "";  // when the findings last arrived, and why they did not since
 let status = "", terms = [], shown = ROWS, sort = "status", backwards = false, chosen = "";
 
@@ -386,6 +387,7 @@ function drawFacts() {
     Files: findings.some(finding => finding.kind === "file-unsaved") ? "could not be saved" : "saved",
     Version: runtime.version,
   };
+  if (certificates.length) facts.Certificates = certificates.map(({file, expires}) => `${file} expires at ${expires}`).join("; ");
   update($("facts"), pairs(Object.entries(facts)));
 }
 
@@ -935,6 +937,7 @@ async function readFindings() {
     const answer = await fetchJson("v1/findings"), latest = `${answer.since} ${answer.revision}`;
     if (latest !== revision) await readMembers();
     [findings, services, jobs, revision, self] = [answer.findings, answer.services || [], answer.jobs || [], latest, answer.name];
+    certificates = answer.expiring_certificates || [];
     [lastResponse, problem] = [Date.now(), ""];
   } catch (error) {
     revision = "";
