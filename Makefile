@@ -143,6 +143,7 @@ test-all: ## also test packages, images, ARM, a real Kubernetes and the last rel
 	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
 	@tools/unpack-serf
 	@tools/unpack-haproxy
+	@tools/unpack-haproxy experimental
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes-tools --optional traefik
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."

@@ -200,3 +200,21 @@ def test_there_is_no_last_resort(site):
     server.setblocking(False)
     with pytest.raises(BlockingIOError):
         server.accept()
+
+
+def test_no_connection_to_the_only_instance_fails_while_its_agent_restarts(site):
+    machine, = site.start(1)
+    agent, = site.agents
+    passes = site.cluster.directory / "passes"
+    check = {"command": f"until [ -e {passes} ]; do sleep 0.1; done", "timeout": "10m"}
+    with site.no_request_fails(rate=20):
+        agent.interrupt()
+        site.cluster.wait_status(agent.name, "left")
+        site.wait_sent(25)
+        agent.config["services"]["web"]["check"] = check
+        site.start_again(agent)
+        site.cluster.wait_status(agent.name, "alive")
+        site.wait_sent(25)
+        passes.touch()
+        site.wait_listed([machine])
+        site.wait_sent(10)

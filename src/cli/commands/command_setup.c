@@ -53,10 +53,15 @@ static const char help[] =
     "  -listen=[IP:]PORT         For proxy, where to listen. Default: port 80, or 443\n"
     "                            with -cert.\n"
     "  -cert=FILE                For proxy, serve HTTPS with this PEM certificate.\n"
+    "  -trust=SUBNET,...         For proxy, the addresses or subnets of the proxies\n"
+    "                            in front, whose X-Forwarded headers it believes.\n"
+    "  -sticky                   For proxy, keep each browser on one instance, with a\n"
+    "                            cookie.\n"
     "  -tcp                      For proxy, forward TCP instead of HTTP. It listens\n"
     "                            on loopback unless -listen has an address.\n"
     "  -print                    For proxy, only print the template for serf render.\n"
     "                            This needs neither root nor systemd.\n"
+    "  -template=FILE            For proxy, run this edited output of -print.\n"
     "  -remove                   Drain and remove the service or the proxy.";
 
 enum { ARGUMENTS_MAX = 2 };
@@ -71,11 +76,14 @@ static const struct subcommand {
     {"token", "", "", 0, setup_token},
     {"service", "deploy drain header port remove strict timeout wait", " NAME CHECK", 2,
      setup_service},
-    {"proxy", "cert listen print remove tcp", " NAME", 1, setup_proxy},
+    {"proxy", "cert listen print remove sticky tcp template trust", " NAME", 1, setup_proxy},
     {"handle-deploy", "drain wait", " NAME", 1, deploy_handle},
     {"request-deploy", "", " NAME VERSION", 2, deploy_request},
     {"serve-deploy", "deploy timeout", " NAME", 1, deploy_serve},
     {"check-proxy", "listen", " NAME", 1, proxy_check},
+    {"prepare-proxy", "cert listen sticky tcp template trust", " NAME", 1, proxy_prepare},
+    {"reload-proxy", "", " NAME", 1, proxy_reload},
+    {"sync-proxy", "", " NAME", 1, proxy_sync},
 };
 
 struct arguments {
@@ -84,12 +92,13 @@ struct arguments {
     bool has_port, has_limits;
     char *words[ARGUMENTS_MAX];
     int count;
-    char path[PATH_MAX]; /* of -deploy or -cert */
+    char path[PATH_MAX]; /* of -deploy, -cert or -template */
 };
 
 static void arguments_fini(struct arguments *parsed)
 {
     text_list_fini(&parsed->options.headers);
+    text_list_fini(&parsed->options.proxy.trust);
 }
 
 /* Options may come before, between and after the other arguments. */
@@ -108,9 +117,12 @@ static bool parse(const struct subcommand *subcommand, int argc, char **argv,
         {"print", FLAG_BOOL, &options->print, NULL},
         {"remove", FLAG_BOOL, &options->remove, NULL},
         {"seeds", FLAG_STRING, &options->seeds, NULL},
+        {"sticky", FLAG_BOOL, &options->proxy.sticky, NULL},
         {"strict", FLAG_BOOL, &options->strict, NULL},
         {"tcp", FLAG_BOOL, &options->proxy.tcp, NULL},
+        {"template", FLAG_STRING, &options->proxy.own_template, NULL},
         {"timeout", FLAG_DURATION, &options->timeout, &parsed->has_limits},
+        {"trust", FLAG_LIST, &options->proxy.trust, NULL},
         {"wait", FLAG_DURATION, &options->wait, &parsed->has_limits},
     };
     size_t count = 0;
@@ -186,12 +198,13 @@ static bool validate(const struct subcommand *subcommand, struct arguments *pars
         return buffer_refuse(error, "-drain must be at least 5s, which proxies need to follow it");
     if (subcommand->run == setup_service && parsed->has_limits && !options->script)
         return buffer_refuse(error, "-drain, -timeout and -wait require -deploy");
-    if (options->proxy.tcp && options->proxy.certificate)
-        return buffer_refuse(error, "-cert cannot be combined with -tcp, which passes TLS through");
+    if (!proxy_spec_check(&options->proxy, error))
+        return false;
     if (options->print && options->remove)
         return buffer_refuse(error, "-print cannot be combined with -remove");
     return make_absolute(&options->script, parsed->path, error) &&
            make_absolute(&options->proxy.certificate, parsed->path, error) &&
+           make_absolute(&options->proxy.own_template, parsed->path, error) &&
            read_listen(parsed->listen, &options->proxy, error);
 }
 

@@ -38,8 +38,9 @@ setup_subcommand setup_proxy;                /* setup_proxy.c */
 
 /* The agent and the shipped units run these. The files that setup has written refer to handle-deploy
  * and check-proxy, so later releases must keep them. */
-setup_subcommand deploy_handle;                /* deploy_handler.c */
-setup_subcommand deploy_request, deploy_serve; /* deploy_socket.c */
-setup_subcommand proxy_check;                  /* setup_proxy.c */
+setup_subcommand deploy_handle;                           /* deploy_handler.c */
+setup_subcommand deploy_request, deploy_serve;            /* deploy_socket.c */
+setup_subcommand proxy_check;                             /* proxy_health.c */
+setup_subcommand proxy_prepare, proxy_reload, proxy_sync; /* proxy_units.c */
 
 #endif

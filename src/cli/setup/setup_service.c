@@ -4,6 +4,7 @@
 #include "duration.h"
 #include "local_services.h"
 #include "loop.h"
+#include "proxy_ports.h"
 #include "release_script.h"
 #include "service_definition.h"
 #include "service_instance.h"
@@ -126,6 +127,8 @@ static bool add_service(struct setup *setup)
     if (options->script && !release_script_check(options->script, setup->error))
         return false;
     if (!plan_service(setup, options))
+        return false;
+    if (!proxy_ports_admit_service(setup, service_definition_port(setup->options)))
         return false;
     if (!plan_deploys(setup, options))
         return false;

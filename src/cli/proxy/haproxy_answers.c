@@ -1,0 +1,92 @@
+/* Parses the answers to `show info`, `show stat` and `show ssl cert`. */
+#include "haproxy_answers.h"
+
+#include "address_text.h"
+#include "words.h"
+
+#include <stdio.h>
+#include <time.h>
+
+struct span haproxy_field(struct span answer, const char *name)
+{
+    for (struct span line; take_line(&answer, &line);)
+        if (span_equal_text(take_field(&line, ":"), name))
+            return span_trim(line, " ");
+    return SPAN_EMPTY;
+}
+
+bool haproxy_time(struct span text, int64_t *unix_time)
+{
+    char terminated[sizeof "Dec 12 21:20:24 2019 GMT"];
+    struct tm parts = {0};
+    snprintf(terminated, sizeof terminated, "%.*s", SPAN_PRINT(text));
+    if (!strptime(terminated, "%b %d %H:%M:%S %Y GMT", &parts))
+        return false;
+    *unix_time = timegm(&parts);
+    return *unix_time != -1;
+}
+
+/* A cell with a comma, such as the text of an error, is quoted. */
+static struct span take_cell(struct span *row)
+{
+    size_t size = 0;
+    for (bool quoted = false; size < row->size && (quoted || row->data[size] != ','); size++)
+        quoted ^= row->data[size] == '"';
+    struct span cell = span_make(row->data, size);
+    *row = span_from(*row, size + 1);
+    return cell;
+}
+
+static struct span cell_named(struct span header, struct span row, const char *name)
+{
+    while (header.size > 0) {
+        struct span cell = take_cell(&row);
+        if (span_equal_text(take_cell(&header), name))
+            return cell;
+    }
+    return SPAN_EMPTY;
+}
+
+static uint64_t number_named(struct span header, struct span row, const char *name)
+{
+    struct span digits = cell_named(header, row, name);
+    uint64_t number = 0;
+    for (size_t i = 0; i < digits.size && digit_value(digits.data[i]) < 10; i++)
+        number = number * 10 + digit_value(digits.data[i]);
+    return number;
+}
+
+/* A check may take longer to connect than a request, so it passes on a network that is too slow. */
+static bool is_too_far(struct span header, struct span row, uint64_t failures)
+{
+    return number_named(header, row, "check_duration") >= HAPROXY_CONNECT_TIMEOUT_MS &&
+           failures > number_named(header, row, "hrsp_2xx");
+}
+
+static enum server_state state_of(struct span header, struct span row, uint64_t failures)
+{
+    struct span status = cell_named(header, row, "status");
+    if (span_equal_text(status, "no check"))
+        return SERVER_UNCHECKED;
+    if (span_starts_with(status, "DOWN") || is_too_far(header, row, failures))
+        return SERVER_DOWN;
+    return span_ends_with(cell_named(header, row, "check_status"), "INI") ? SERVER_PENDING
+                                                                          : SERVER_UP;
+}
+
+bool haproxy_next_server(struct span header, struct span *rows, struct haproxy_server *server)
+{
+    enum { TYPE_SERVER = 2 };
+    for (struct span row; take_line(rows, &row);) {
+        if (number_named(header, row, "type") != TYPE_SERVER ||
+            number_named(header, row, "bck") > 0 ||
+            !address_numeric(cell_named(header, row, "addr"), 0, &server->address) ||
+            server->address.port == 0)
+            continue;
+        server->failures = number_named(header, row, "econ") + number_named(header, row, "wretr") +
+                           number_named(header, row, "wredis");
+        server->state = state_of(header, row, server->failures);
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,34 @@
+/* Parses what HAProxy answers on its stats socket (its management guide, sections 9.1 and 9.3).
+ * Fields are looked up by name, because each version has more of them. Nothing here does I/O. */
+#ifndef CLI_HAPROXY_ANSWERS_H
+#define CLI_HAPROXY_ANSWERS_H
+
+#include "endpoint.h"
+
+enum { HAPROXY_CONNECT_TIMEOUT_MS = 250 }; /* as in haproxy.cfg.in */
+
+/* Returns the value in the line "NAME: VALUE" of `show info` or `show ssl cert`, or an empty span. */
+struct span haproxy_field(struct span answer, const char *name);
+
+/* Parses such a value as a time, like "Dec 12 21:20:24 2019 GMT". Returns false if it is none. */
+bool haproxy_time(struct span text, int64_t *unix_time);
+
+enum server_state {
+    SERVER_UP,
+    SERVER_DOWN,      /* HAProxy cannot connect to it, or not in time */
+    SERVER_PENDING,   /* its first check since the reload has not finished */
+    SERVER_UNCHECKED, /* HAProxy does not check it, as with -tcp */
+};
+
+struct haproxy_server {
+    struct endpoint address;
+    enum server_state state;
+    uint64_t failures; /* connection attempts that have failed since the reload */
+};
+
+/* Removes the next server from `rows`, the answer to `show stat` after its line `header`. It skips
+ * backups, which are known to be unhealthy, and servers without an IP address. Returns false at the
+ * end. */
+bool haproxy_next_server(struct span header, struct span *rows, struct haproxy_server *server);
+
+#endif

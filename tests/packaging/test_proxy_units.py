@@ -1,0 +1,275 @@
+"""The proxy of `serf setup` under systemd, with default timings: what the status reports about it, its reloads, and its
+files. The tests that depend on HAProxy's answers run with Debian's own version and with each from tools/unpack-haproxy."""
+
+import json
+import re
+import shutil
+
+import pytest
+
+from agents import REPOSITORY, timeout_after
+from machine import USER, booted, on_each
+from manual import code_block
+from proxy_machines import add_instance, form_cluster, past_findings, wait_status, write_certificate
+from walkthrough import ADDRESSES, Site, no_request_fails
+
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
+
+UNPACKED = REPOSITORY / "build/haproxy"
+CONFIG = "/var/lib/serf-proxy/web.cfg"
+WORKER = "$(pgrep -n -P $(systemctl show --value -p MainPID serf-proxy@web))"
+EVERY_VERSION = pytest.mark.parametrize("lb", ["installed", *sorted({"experimental", *(
+    path.parent.name for path in UNPACKED.glob("*/haproxy"))})], indirect=True)
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory, private_network):
+    with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
+        site = Site(machines)
+        on_each(machines, lambda machine: machine.must("sudo apt install -y ./cserf_*.deb nftables python3"))
+        site.lb.must("sudo apt install -y haproxy")
+        form_cluster(*machines)
+        on_each(site.webs, add_instance)
+        yield site
+
+
+@pytest.fixture
+def lb(site, request):
+    """The proxy's machine, without a proxy."""
+    version = getattr(request, "param", "installed")
+    if version != "installed":
+        if not (UNPACKED / version / "haproxy").exists():
+            pytest.skip(f"run: tools/unpack-haproxy {version}")
+        if not (site.lb.root / "opt" / version).exists():
+            shutil.copytree(UNPACKED / version, site.lb.root / "opt" / version, symlinks=True)
+        site.lb.must("sudo install /dev/stdin /usr/local/sbin/haproxy", f'#!/bin/sh\nexec /opt/{version}/haproxy "$@"\n')
+    site.lb.must("sudo serf wait -service=web -alive=2")
+    yield site.lb
+    for machine in site.machines:
+        if not machine.init:
+            machine.boot()
+        machine.must("sudo nft flush ruleset && sudo serf maint -disable")
+    site.lb.must("sudo sh -e", """rm -rf /etc/serf/proxy-web.conf /run/systemd/system/serf-proxy@.service.d
+        systemctl daemon-reload; serf setup proxy -remove web; rm -f /usr/local/sbin/haproxy""")
+
+
+def set_up(machine, options=""):
+    return machine.must(f"sudo serf setup proxy {options} web")
+
+
+def refusal(machine, arguments):
+    done = machine.run(f"sudo serf setup {arguments}")
+    assert done.returncode == 1, done.stdout
+    return done.stderr
+
+
+def filter_proxy(web, action="drop"):
+    web.must("sudo nft -f -", "table inet host { chain input { type filter hook input priority 0; "
+             f"ip saddr 10.0.0.1 tcp dport 8000 tcp flags syn {action}; }}; }}")
+
+
+def drop_in(lb, lines):
+    lb.must("sudo install -D -m 644 /dev/stdin /run/systemd/system/serf-proxy@.service.d/test.conf && sudo systemctl daemon-reload",
+            f"[Service]\n{lines}\n")
+
+
+# --- the status ---
+
+@EVERY_VERSION
+def test_a_blocked_instance_is_named_and_is_urgent_only_if_no_other_is_left(site, lb):
+    first, second = site.webs
+    filter_proxy(first)
+    assert re.findall(r"cannot connect to (\S+ at \S+)\.", set_up(lb)) == ["web-1 at 10.0.0.2:8000"]
+    wait_status(second, 1, "web-proxy on lb-1 cannot connect to web-1 at 10.0.0.2:8000")
+    second.must("sudo serf services web-proxy && curl -f http://10.0.0.1/")
+    filter_proxy(second, "reject with tcp reset")
+    wait_status(second, 2, "web-2 at 10.0.0.3:8000")
+    assert 'serf_findings{kind="proxy-blocked"} 1' in lb.must("curl http://127.0.0.1:7374/metrics")
+    on_each(site.webs, lambda web: web.must("sudo nft flush ruleset"))
+    wait_status(second, 0)
+
+
+def test_a_tcp_proxy_finds_a_blocked_instance_without_probing_one_that_works(site, lb):
+    first, second = site.webs
+    assert "Warning" not in set_up(lb, "-tcp -listen=5432")
+    filter_proxy(first)
+    lb.must("for n in 1 2 3 4; do curl -f http://127.0.0.1:5432/; done")
+    filter_proxy(second, "counter")
+    wait_status(second, 1, "cannot connect to web-1 at 10.0.0.2:8000")
+    assert "counter packets 0 " in second.must("sudo nft list ruleset")
+    assert "cannot connect to web-1" in set_up(lb, "-tcp -listen=5432")
+    first.must("sudo nft flush ruleset")
+    wait_status(second, 0)
+
+
+@EVERY_VERSION
+def test_the_status_follows_the_certificate_that_is_served(site, lb, tmp_path):
+    path = "/srv/certificates/my site.pem"
+    write_certificate(lb, path, -1, tmp_path)
+    assert f"{path} expired on" in set_up(lb, "-cert=/srv/certificates")
+    write_certificate(lb, path, 5, tmp_path)
+    assert "expired on" in set_up(lb, "-cert=/srv/certificates")
+    wait_status(site.webs[0], 2, f"serves the expired certificate {path}")
+    lb.must("sudo systemctl reload serf-proxy@web")
+    wait_status(site.webs[0], 0, f"Certificate {path} expires at")
+    assert f"{path} expires at" in lb.must("sudo serf status")
+    write_certificate(lb, path, 25, tmp_path)
+    lb.must("sudo systemctl reload serf-proxy@web")
+    lb.wait("! sudo serf status -all | grep expires")
+
+
+@EVERY_VERSION
+def test_only_the_agent_can_use_the_stats_socket_and_gets_no_key_from_it(lb, tmp_path):
+    write_certificate(lb, "/srv/web.pem", 60, tmp_path)
+    set_up(lb, "-cert=/srv/web.pem")
+    script = ("import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/serf-proxy/web/stats.sock');"
+              "s.send(b'dump ssl cert /srv/web.pem\\n'); print(s.makefile().read())")
+    assert "PermissionError" in lb.run("python3", script).stderr
+    assert re.match("Permission denied|Unknown command", lb.must("sudo -u _cserf python3", script))
+
+
+def test_an_haproxy_that_hangs_or_has_an_old_configuration_is_reported(site, lb):
+    set_up(lb)
+    lb.must(f"sudo kill -STOP {WORKER}")
+    assert "HAProxy does not answer" in refusal(lb, "proxy web")
+    wait_status(site.webs[0], 2, "web-proxy on lb-1: HAProxy does not answer")
+    lb.must(f"sudo kill -CONT {WORKER}")
+    wait_status(site.webs[0], 0)
+    drop_in(lb, "ExecReload=\nExecReload=sleep 1")
+    site.webs[1].must("sudo serf maint -enable")
+    wait_status(site.webs[0], 2, "HAProxy has not loaded the current configuration")
+
+
+def test_a_deploy_a_reboot_and_a_dead_machine_raise_no_alarm_about_the_proxy(site, lb):
+    set_up(lb)
+    lb.power_off()
+    lb.boot()
+    site.wait_healthy()
+    with no_request_fails() as requests:
+        lb.must("sudo serf deploy web v2")
+        site.webs[0].power_off()
+        site.webs[0].boot()
+        site.wait_healthy()
+        with requests.paused():
+            site.webs[1].power_off(graceful=False)
+        wait_status(lb, 2, "web-2 failed")
+    assert '"failed"' in past_findings(lb) and '"proxy-' not in past_findings(lb)
+
+
+def test_with_the_manuals_expectations_the_shutdown_of_the_proxys_machine_is_urgent(site, lb):
+    set_up(lb)
+    expected = json.loads(code_block("monitoring.md", '{"expect_services"'))["expect_services"]
+    site.webs[0].write("/etc/serf/expect.json", json.dumps({"expect_services": expected}))
+    site.webs[0].must("sudo systemctl reload serf")
+    lb.power_off()
+    site.webs[0].wait("sudo serf status -check | grep 'web-proxy has no healthy instance'", timeout_after(30))
+    site.webs[0].must("sudo rm /etc/serf/expect.json && sudo systemctl reload serf")
+
+
+# --- reloads ---
+
+@EVERY_VERSION
+def test_a_reload_succeeds_only_if_a_new_worker_has_loaded_the_file(lb):
+    set_up(lb)
+    assert len(set(lb.must("sudo sh -e", f"systemctl reload serf-proxy@web; echo {WORKER}\n" * 5).split())) == 5
+    # The agent has that port, which `haproxy -c` does not notice.
+    lb.must(f"sudo systemctl stop serf-proxy-render@web && sudo sed -i 's/bind 0.0.0.0:80/&,127.0.0.1:7374/' {CONFIG}")
+    assert lb.run("sudo systemctl reload serf-proxy@web").returncode != 0
+    lb.wait("curl -f http://10.0.0.1/")
+    set_up(lb)
+
+
+def test_a_change_while_haproxy_starts_is_loaded(site, lb):
+    set_up(lb)
+    on_each(site.webs, lambda web: web.must("sudo serf maint -enable"))
+    lb.wait("curl -s http://10.0.0.1/ | grep 503 && ! ls /var/lib/serf-proxy/.*-run")
+    drop_in(lb, "ExecStartPost=sh -c 'until [ -e /run/started ]; do sleep 0.1; done'")
+    lb.must("sudo systemctl restart --no-block serf-proxy@web")
+    lb.wait("systemctl show -p SubState serf-proxy@web | grep start-post")
+    site.webs[0].must("sudo serf maint -disable")
+    lb.wait(f"grep 'server web-1:' {CONFIG}")
+    lb.wait("pgrep -f 'serf setup [s]ync-proxy web$'")
+    lb.must("sudo touch /run/started")
+    lb.wait("curl -f http://10.0.0.1/")
+
+
+# --- options and files ---
+
+def test_a_proxy_and_a_service_cannot_share_a_port_in_either_order(lb):
+    lb.must("sudo serf setup service web http://127.0.0.1/")
+    for arguments in ("web", "-listen=10.0.0.1:80 web", "-tcp -listen=0.0.0.0:80 api"):
+        assert "the service web has port 80" in refusal(lb, f"proxy {arguments}")
+    set_up(lb, "-tcp -listen=80")  # on loopback, where the service is not published
+    lb.must("sudo serf setup service -remove web")
+    set_up(lb)
+    for arguments in ("web http://127.0.0.1/", "-port=80 web true", "-deploy=/bin/true api 80"):
+        assert "the proxy for web has port 80" in refusal(lb, f"service {arguments}")
+    assert "belongs to the proxy" in lb.must("sudo serf setup service site http://127.0.0.1/")
+    set_up(lb)
+    lb.must("sudo serf setup service -remove site")
+
+
+def test_options_that_systemd_cannot_read_do_not_publish_a_private_proxy(lb):
+    set_up(lb, "-listen=127.0.0.1:8080")
+    for prefix in ("export ", "\ufeff"):
+        lb.write("/etc/serf/proxy-web.conf", f"{prefix}OPTIONS=-listen=127.0.0.1:8080\n")
+        assert lb.run("sudo systemctl restart serf-proxy-render@web").returncode != 0
+        lb.must("curl -f http://127.0.0.1:8080/ && ! curl http://10.0.0.1/")
+    wait_status(lb, 2, "/etc/serf/proxy-web.conf")
+    assert "/etc/serf/proxy-web.conf has no line" in refusal(lb, "proxy -listen=127.0.0.1:8080 web")
+
+
+def test_a_running_proxy_takes_a_cdns_list_and_the_manuals_edited_template_and_survives_a_bad_edit(site, lb):
+    set_up(lb)
+    with no_request_fails():
+        set_up(lb, "-sticky -trust=" + ",".join(f"10.{n // 250}.{n % 250}.0/24" for n in range(2000)))
+        answer = lb.must("curl -i -H 'X-Forwarded-For: 192.0.2.7' http://10.0.0.1/headers")
+        assert "x-real-ip: 192.0.2.7" in answer and "serf-web=" in answer
+        site.type(lb, code_block("haproxy.md", "-print web"))
+        lb.must(r"sed -i 's/^backend web$/&\n    http-response set-header X-Edited yes/' web.cfg.tmpl")
+        site.type(lb, code_block("haproxy.md", "-template="))
+        for typo in ("s/roundrobin/roundrobbin/", "s/{{end}}/{{ned}}/", "s/ check / chekc /"):
+            lb.must(f"sed '{typo}' web.cfg.tmpl >bad")
+            refusal(lb, "proxy -template=bad web")
+        filter_proxy(site.webs[0])
+        wait_status(lb, 1, "cannot connect to web-1")
+        lb.must("curl -i http://10.0.0.1/ | grep -i x-edited")
+        assert "Removed /etc/serf/proxy-web.tmpl" in set_up(lb)
+        lb.must("! curl -i http://10.0.0.1/ | grep -i x-edited")
+
+
+def test_a_proxy_without_instances_is_reported_and_can_drop_an_option(lb):
+    for options in ("-listen=81 -sticky", "-listen=81"):
+        lb.must(f"sudo serf setup proxy {options} api")
+    wait_status(lb, 2, "api-proxy on lb-1 has no servers: no live member declares api")
+    lb.must("! grep cookie /var/lib/serf-proxy/api.cfg && sudo serf setup proxy -remove api")
+
+
+def test_a_machine_that_boots_alone_serves_its_own_instance_before_it_has_given_up_on_its_peers(site, lb):
+    add_instance(lb)
+    set_up(lb)
+    for machine in site.machines:
+        machine.power_off()
+    assert re.findall(r"server (\S+):\d+ ", (lb.root / CONFIG[1:]).read_text("utf-8")) == ["web-1", "web-2"]
+    lb.boot()
+    lb.wait("curl -f -m 2 http://10.0.0.1/")
+    assert "not-joined" in lb.must("sudo serf info")
+    lb.must("sudo serf setup service -remove web")
+
+
+def test_a_proxy_of_the_last_release_is_watched_after_the_upgrade_and_survives_a_rollback(site, lb):
+    released = next(REPOSITORY.glob("build/released-packages/cserf_*.deb"), None)
+    if not released:
+        pytest.skip("the packages of the last release are missing: tools/build-released packages")
+    shutil.copy(released, lb.root / "home" / USER / "released.deb")
+    lb.must("sudo dpkg -i released.deb && sudo serf wait -service=web -alive=2")
+    set_up(lb)
+    with no_request_fails():
+        lb.must("sudo dpkg -i cserf_*.deb")
+        filter_proxy(site.webs[0])
+        wait_status(lb, 1, "cannot connect to web-1")
+        assert '"proxy-blocked"' in past_findings(lb) and '"proxy-failing"' not in past_findings(lb)
+        lb.must("sudo dpkg -i released.deb")
+        lb.wait(f"! grep stats.sock {CONFIG}")
+        wait_status(lb, 0)
+        lb.must("sudo dpkg -i cserf_*.deb")
