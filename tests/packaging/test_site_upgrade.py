@@ -1,0 +1,59 @@
+"""A site that the last release has set up is upgraded and rolled back under requests, as docs/upgrading.md describes it."""
+
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from agents import REPOSITORY
+from machine import SERVER_TAR, USER, booted
+from manual import code_block
+from walkthrough import ADDRESSES, Site, no_request_fails, passage
+
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
+
+
+def install(site, directory, machines):
+    steps = code_block("upgrading.md", "try-restart").replace("./dist", f"-y --allow-downgrades ./{directory}")
+    for machine in machines:
+        site.type(machine, steps.replace("systemctl try-restart backup", "true"))
+        site.wait_healthy()
+
+
+def deploy(site, version):
+    site.lb.must(f"sudo serf deploy -settle=2s web {version}")
+    site.wait_versions(version, version)
+    site.wait_healthy()
+
+
+def test_no_request_fails_through_an_upgrade_and_a_rollback(tmp_path_factory, private_network):
+    old_package = next(REPOSITORY.glob("build/released-packages/cserf_*.deb"), None)
+    old_page = subprocess.run(["git", "show", "884c1b2:docs/production.md"], cwd=REPOSITORY, capture_output=True, text=True,
+                              check=False).stdout
+    if not old_package or not old_page:
+        pytest.skip("the packages of the last release are missing: tools/build-released packages")
+    with booted(ADDRESSES, tmp_path_factory.mktemp("machines"), SERVER_TAR) as machines:
+        site = Site(machines)
+        for machine in machines:
+            machine.must("mkdir new && mv *.deb new")
+            shutil.copy(old_package, machine.root / "home" / USER)
+        _, *steps, _, application = re.split(r"(?m)^## ", old_page)
+        for text in (application, *steps):
+            site.follow(text)
+
+        with no_request_fails():
+            install(site, "new", machines[:2])
+            deploy(site, "v2")
+            install(site, "new", machines[2:])
+            for machine, command in ((site.lb, "cluster"), (site.webs[0], "join")):
+                assert "Nothing has changed" in machine.must(f"sudo serf setup {command}", site.token)
+            assert "version v2 on 2 instances" in site.lb.must("sudo serf status")
+            site.follow(passage("upgrading.md", "From 0.9.0 or earlier"))
+            deploy(site, "v1")
+
+        with no_request_fails():
+            site.follow(passage("upgrading.md", "Roll back to 0.9.0"))
+            install(site, ".", machines)
+            assert "version v1 on 2 instances" in site.lb.must("sudo serf status")
+            deploy(site, "v2")
