@@ -1,4 +1,6 @@
-"""Tests of tools/release-check, on a small repository whose only commit is the last release."""
+"""Tests of tools/release-check, on a small repository whose only commit is the last release.
+
+Its next version, 1.10.0, would come before 1.9.0 if they were compared as text."""
 
 import shutil
 import subprocess
@@ -11,14 +13,14 @@ NOTES = """# Changelog
 
 An old sentence.
 
-## 1.1.0
+## 1.10.0
 
 ### Changed behavior
 
 - The exit status is now 0
   after an interrupt.
 
-## 1.0.0
+## 1.9.0
 
 - An older change.
 """
@@ -36,13 +38,13 @@ def check(tmp_path):
     def git(*arguments):
         return subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.invalid", "-c", "commit.gpgsign=no",
                                *arguments], cwd=tmp_path, capture_output=True, text=True, check=True).stdout.strip()
-    write(tmp_path, {"meson.build": "  version: '1.0.0',\n", "src/agent/config/config.c": '    KEY("old", 1),\n'})
+    write(tmp_path, {"meson.build": "  version: '1.9.0',\n", "src/agent/config/config.c": '    KEY("old", 1),\n'})
     git("init")
     git("add", ".")
     git("commit", "--message", "Release")
     shutil.copytree(ROOT / "tools/testrunner", tmp_path / "tools/testrunner")
     shutil.copy(ROOT / "tools/release-check", tmp_path / "tools")
-    write(tmp_path, {"meson.build": "  version: '1.1.0',\n", "debian/changelog": "cserf (1.1.0) unstable\n",
+    write(tmp_path, {"meson.build": "  version: '1.10.0',\n", "debian/changelog": "cserf (1.10.0) unstable\n",
                      "CHANGELOG.md": NOTES, "debian/libcserf0.symbols": ""})
 
     def run(difference="", files=None):
@@ -60,8 +62,8 @@ def test_a_difference_that_quotes_the_upgrade_notes_is_accepted(check, kind):
 
 @pytest.mark.parametrize("reason, problem", [
     ("correction: nobody was told", "do not say 'nobody was told'"),
-    ("correction: An older change", "upgrade notes for 1.1.0 do not say"),
-    ("correction: An old sentence", "upgrade notes for 1.1.0 do not say"),
+    ("correction: An older change", "upgrade notes for 1.10.0 do not say"),
+    ("correction: An old sentence", "upgrade notes for 1.10.0 do not say"),
     ("nicer: The exit status is now 0", "any other difference is a bug"),
     ("correction: ", "any other difference is a bug"),
     ("", "any other difference is a bug")])
@@ -71,10 +73,10 @@ def test_any_other_difference_is_rejected(check, reason, problem):
 
 
 @pytest.mark.parametrize("files, problem", [
-    ({"meson.build": "  version: '1.0.0',\n"}, "the last release is 1.0.0; raise it"),
-    ({"CHANGELOG.md": "# Changelog\n\n## 1.0.0\n\n- An older change.\n"}, "CHANGELOG.md has no section for 1.1.0"),
-    ({"Containerfile": "# cserf:1.0.0\n"}, "Containerfile has a different version"),
-    ({"src/agent/config/keys.c": '    KEY("new", 1),\n'}, "does not say that 1.0.0 rejects new"),
+    ({"meson.build": "  version: '1.9.0',\n"}, "the last release is 1.9.0; raise it"),
+    ({"CHANGELOG.md": "# Changelog\n\n## 1.9.0\n\n- An older change.\n"}, "CHANGELOG.md has no section for 1.10.0"),
+    ({"Containerfile": "# cserf:1.9.0\n"}, "Containerfile has a different version"),
+    ({"src/agent/config/keys.c": '    KEY("new", 1),\n'}, "does not say that 1.9.0 rejects new"),
     ({"include/cserf/member.h": "int cserf_new(void);\n"}, "symbols is missing cserf_new")])
 def test_an_unfinished_release_is_reported(check, files, problem):
     done = check(files=files)
