@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 
+from chart import HELMS
 from kube_objects import agent_of, selects, workload
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools, tool
 from sidecar import (KINDS, PAGE, application_chart, block_of_page, example, services_of, user_workload, variables_of,
@@ -102,6 +103,24 @@ def test_the_recipe_for_an_outside_seed_keeps_the_discovery_of_the_pods(tmp_path
         assert f"`{key}` (`{values['SERF_AGENT_' + key.upper()]}`)" in PAGE
 
 
+def test_a_workload_that_cannot_be_edited_gets_the_agent_through_a_component_but_not_a_patch(tmp_path):
+    label = example("label/kustomization.yaml: your component")
+    recipe = example("kustomization.yaml: a third party's workload")
+    original = example("deployment.yaml")
+    del original["metadata"]["labels"], pod_of(original)["metadata"]["annotations"]
+    directory = write_application(tmp_path / "component", "shop", [original], **recipe)
+    for name, content in (("label", label), ("upstream", {"resources": ["deployment.yaml"]})):
+        (directory / name).mkdir()
+        (directory / name / "kustomization.yaml").write_text(json.dumps(content), "utf-8")
+    (directory / "deployment.yaml").rename(directory / "upstream/deployment.yaml")
+    objects = built(directory)
+    assert variables_of(objects)["SERF_AGENT_LABEL"] == "prod/shop"
+    assert objects == built(write_application(tmp_path / "edited", "shop", [example("deployment.yaml")]))
+
+    patched = workload(built(write_application(tmp_path / "patch", "shop", [original], patches=label["patches"])))
+    assert patched["metadata"]["labels"] == {"cserf/sidecar": "true"} and "initContainers" not in pod_of(patched)["spec"]
+
+
 def key_references(objects):
     return [entry["valueFrom"] for _, each in containers_of(objects) for entry in each.get("env", [])
             if entry["name"] == "SERF_AGENT_ENCRYPT_KEY"]
@@ -120,6 +139,16 @@ def test_with_encryption_every_kind_of_pod_requires_its_key(tmp_path, component,
 def test_with_encryption_the_library_chart_requires_the_same_key(tmp_path):
     assert key_references(with_values(tmp_path, example("values.yaml: encryption")["cserf-sidecar"])) == [
         {"secretKeyRef": {"name": "shop-serf-sidecar-secrets", "key": "SERF_AGENT_ENCRYPT_KEY"}}]
+
+
+@pytest.mark.parametrize("helm", HELMS)
+def test_a_subchart_gets_its_key_only_from_the_values_under_its_own_name(tmp_path, helm):
+    application_chart(tmp_path / "charts")
+    (tmp_path / "Chart.yaml").write_text("apiVersion: v2\nname: site\nversion: 1.0.0\n", "utf-8")
+    encryption = example("values.yaml: encryption")
+    for values, keys in (({"shop": encryption}, 1), (encryption, 0)):
+        (tmp_path / "values.yaml").write_text(json.dumps(values), "utf-8")
+        assert len(key_references(parse(must(helm, "template", "my", tmp_path)))) == keys
 
 
 def test_the_sidecar_fits_a_quota_and_starts_before_the_proxy_of_a_mesh(tmp_path):

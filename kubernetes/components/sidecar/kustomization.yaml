@@ -1,6 +1,7 @@
 # Adds the agent as a native sidecar (Kubernetes 1.29) to every workload that has the label cserf/sidecar: "true".
 # docs/sidecar.md is the manual. All users of this component in a namespace form one cluster and share its objects, so
-# prefer ../app-sidecar, which builds on it.
+# prefer ../app-sidecar, which builds on it. If you move there, copy the settings and the Secret to their new names first.
+# Old and new pods are separate clusters until the rolling update ends.
 #
 # The component changes nothing else in your pods. In particular it has no NetworkPolicy, which would isolate the
 # application, and no PodDisruptionBudget, which is yours to define.
