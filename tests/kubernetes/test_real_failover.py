@@ -5,12 +5,13 @@ control, which is the same HAProxy on a headless Service. The figures that the t
 docs/performance.md."""
 
 import contextlib
+import errno
 import json
 import socket
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
-from http.client import HTTPConnection
+from http.client import HTTPConnection, HTTPException
 
 import pytest
 
@@ -45,7 +46,7 @@ def _namespace(tmp_path_factory, private_network):
     require_image(PROXY_IMAGE, f"tools/podman-build --tag {PROXY_IMAGE} examples/pod-proxy")
     with cluster.running(tmp_path_factory.mktemp("kubernetes"), [f"cserf:{version()}", PROXY_IMAGE]) as started:
         namespace = Namespace(started, "failover")
-        reader = Reader(namespace, "docs/sidecar.md", tmp_path_factory.mktemp("reader"))
+        reader = Reader(namespace, "examples/pod-proxy/README.md", tmp_path_factory.mktemp("reader"))
         first = reader.commands.index("kubectl apply -k examples/pod-proxy")
         for command in reader.commands[first:first + 4]:
             reader.run(command)
@@ -91,7 +92,8 @@ class ClientPod:
             self._enter()
             with contextlib.closing(HTTPConnection(self.routes[route], PORT, timeout=REQUEST_TIMEOUT_S)) as connection:
                 status, body = request(connection, "GET")
-            assert status == 200, status
+            if status != 200:
+                raise HTTPException(status)
             return body.strip()
         return SteadyRequests(send, REQUESTS_PER_S)
 
@@ -121,10 +123,29 @@ def ready_endpoints(namespace):
             if endpoint["conditions"]["ready"]}
 
 
-def accepts_connections(host):
+def port_is_taken():
+    """Unlike a connection, this check takes no place in the server's backlog."""
     with socket.socket() as probe:
-        probe.settimeout(1)
-        return probe.connect_ex((host, PORT)) == 0
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind((LOCALHOST, PORT))
+        except OSError as error:
+            assert error.errno == errno.EADDRINUSE, error
+            return True
+    return False
+
+
+def wait_listener_closed(network):
+    """Moves the calling thread into a pod's network. Returns the two times between which its server stopped listening."""
+    with network:
+        kernel.enter(network.fileno(), kernel.CLONE_NEWNET)
+    checks = []
+
+    def closed():
+        checks.append(time.monotonic())
+        return not port_is_taken()
+    wait_until(closed, "the old pod stops listening", 450)
+    return checks[-2], time.monotonic()
 
 
 def wait_served_by(load, pods):
@@ -190,8 +211,9 @@ def test_the_container_of_the_proxy_may_bind_port_80(namespace):
                           "cat", "/proc/sys/net/ipv4/ip_unprivileged_port_start") == "0\n"
 
 
-def test_a_rolling_update_that_begins_as_a_firewall_blocks_gossip_fails_no_new_request(namespace, record_property):
-    """Until the sidecar is isolated, it lists pods that are gone, and only the Service knows the new ones."""
+def test_a_rolling_update_that_begins_as_a_firewall_blocks_gossip_fails_only_the_backlogs(namespace, record_property):
+    """Until the sidecar is isolated, it lists pods that are gone, and only the Service knows the new ones. Without
+    gossip there is no drain, so a server that stops resets the connections that it has not accepted yet."""
     with client_pod(namespace) as client, contextlib.ExitStack() as firewall:
         with client.load("proxy") as proxy:
             client.call(subprocess.run, ["nft", "--file=-"], input=BLOCK_GOSSIP, text=True, check=True)
@@ -200,15 +222,22 @@ def test_a_rolling_update_that_begins_as_a_firewall_blocks_gossip_fails_no_new_r
             # All pods are replaced at once, so that they are gone before the sidecar has given up on them.
             namespace.must("patch", "deployment/web",
                            "--patch", '{"spec": {"strategy": {"rollingUpdate": {"maxSurge": "100%"}}}}')
-            old = web_pods(namespace).values()
-            # Without gossip there is no drain, so a request in flight would be lost as in a crash.
-            with proxy.paused():
+            old = [namespace.cluster.open_network_of_pod(pod) for pod in namespace.pods("app=web").values()]
+            with ThreadPoolExecutor(len(old)) as threads:
+                watchers = [threads.submit(wait_listener_closed, network) for network in old]
                 namespace.must("rollout", "restart", "deployment/web")
-                namespace.wait_rolled_out("deployment/web")
-                wait_until(lambda: not any(client.call(accepts_connections, host) for host in old), "the old pods stop")
+                sent_before = proxy.sent
+                closings = [watcher.result() for watcher in watchers]
+                assert proxy.sent > sent_before
+            namespace.wait_rolled_out("deployment/web")
             wait_served_by(proxy, web_pods(namespace))
             record_property("old pods that the sidecar listed after the Service took over:", len(client.lookup().texts))
             wait_until(lambda: client.lookup().result == SERVFAIL, "the sidecar is isolated", 450)
             wait_served_by(proxy, web_pods(namespace))
         record_property("through the proxy:", summary(proxy, began, time.monotonic()))
-        assert not proxy.errors()
+        in_flight = [result for result in proxy.results
+                     if any(result.started < latest and result.started + result.seconds > earliest
+                            for earliest, latest in closings)]
+        record_property("requests in flight when a server stopped:", len(in_flight))
+        assert set(proxy.errors()) <= {repr(HTTPException(502))}
+        assert not [result for result in proxy.results if result.error and result not in in_flight], closings
