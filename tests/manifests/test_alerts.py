@@ -117,7 +117,8 @@ def test_only_a_lasting_crash_loop_raises_an_alert(tmp_path, outages, fires):
     check_alerts(tmp_path, inputs, ['alertname="SerfCheckFlapping", service="web"'] * fires)
 
 
-@pytest.mark.parametrize("outdated, fires", [(1, True), ("0x9 1x2 0x20", False), (0, False)], ids=["lasting", "caught up", "never"])
+@pytest.mark.parametrize("outdated, fires", [(1, True), ("0x9 1x2 0x20", False), (0, False)],
+                         ids=["lasting", "caught up", "never"])
 def test_an_instance_that_stays_outdated_raises_an_alert(tmp_path, outdated, fires):
     inputs = on_all_pods("serf_service_outdated_instances", outdated, service="serf-http", exported_service="web")
     check_alerts(tmp_path, inputs, ['alertname="SerfInstanceOutdated", service="web"'] * fires)
