@@ -1,12 +1,14 @@
 """The rows that count failed and delayed requests behind the proxy of `serf setup proxy`, during faults and a rollout.
 
-The control is the same HAProxy with a fixed list of servers, which shows what the proxy achieves without cserf. Consul is
-a second baseline. Each of the three has its own machines, and they go through each scenario side by side."""
+The controls are the same HAProxy with a fixed list of servers, which shows what the proxy achieves without cserf. The tuned
+one has what a skilled user would add: it observes its connections, and is told of each restart. Consul is a further
+baseline. The three sites have their own machines, and go through each scenario side by side."""
 
 import contextlib
 import random
 import re
 import socket
+import statistics
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -15,7 +17,7 @@ from typing import Any, Callable, Iterator
 
 from clusters import Agent
 from consul_cluster import DNS_PORT, HTTP_PORT, NO_VARIABLES, SERVERS, consul_agents, consul_version, find_consul
-from row import Row, Skipped
+from row import Row, Skipped, median_row, number_text, range_text
 # These are in tests/support, which `clusters` has put on the path.
 import dns_client  # type: ignore
 import proxies  # type: ignore
@@ -39,6 +41,7 @@ DATABASE_PORT = 5432
 
 SHIPPED, STATIC, CONSUL = "serf setup proxy", "static HAProxy", "Consul"
 FAST_STATIC, FAST_CHECKS = "static HAProxy with fast checks", "inter 100ms"
+TUNED, OBSERVE = "tuned HAProxy", "observe layer4 error-limit 3 on-error mark-down"
 BY_DNS = "HAProxy with DNS"
 OTHERS = (BY_DNS, "nginx with DNS", "nginx with a template", "Traefik with a template")
 
@@ -51,6 +54,7 @@ class Site:
     discovery: Any
     agents: dict[str, Any] = field(default_factory=dict)  # by address
     running: dict[str, Any] = field(default_factory=dict)  # the proxies of the current scenario
+    admin_socket: str = ""  # of the tuned proxy
 
     def listed(self) -> set[str] | None:
         """Returns the addresses that are in rotation, or None if that is unknown."""
@@ -64,7 +68,13 @@ class Site:
         wait_until(lambda: ((seen := self.listed()) == expected, seen), f"{type(self).__name__} lists {expected}")
 
     def set_drained(self, machine: Any, drained: bool) -> None:
-        """A static proxy is not told of a restart."""
+        """Only the tuned proxy is told of a restart."""
+        with socket.socket(socket.AF_UNIX) as admin:
+            admin.settimeout(TIMEOUT_SECONDS)
+            admin.connect(self.admin_socket)
+            admin.sendall(f"set server web/{machine.host} state {'drain' if drained else 'ready'}\n".encode())
+            answer = admin.recv(4096)
+        assert answer == b"\n", f"HAProxy did not change the state of {machine.host}: {answer!r}"
 
     def roll_out(self) -> None:
         """Takes the same steps as a rollout of cserf."""
@@ -109,20 +119,22 @@ def web_machines(bench: Any) -> Iterator[list[Any]]:
         yield machines
 
 
-def static_recipe(serf: str, name: str, machines: list[Any], check_options: str = "") -> Any:
+def static_recipe(serf: str, name: str, machines: list[Any], check_options: str = "", global_setting: str = "") -> Any:
     """Returns the shipped template with a fixed list instead of its servers, so that all other settings are the same."""
     template = subprocess.check_output([serf, "setup", "proxy", "-print", "-listen=:80", "web"], text=True)
     options = re.findall(r"(?m)^ +server {{.* (check .*)$", template)[0]
     servers = "\n".join(f"    server {machine.host} {machine.host}:{PORT} {options} {check_options}" for machine in machines)
-    text = re.sub(r"(?s){{each.*{{end}}", servers, template)
+    text = re.sub(r"(?s){{each.*{{end}}", servers, template).replace("\nglobal\n", f"\nglobal\n    {global_setting}\n")
     return proxies.Recipe(name, "haproxy", re.sub(r"serf-proxy-[\w-]+", name.replace(" ", "-"), text))  # the relay's socket
 
 
 @contextlib.contextmanager
 def static_site(bench: Any) -> Iterator[Site]:
+    serf, admin_socket = bench.programs[0].path, str(bench.directory / "admin.sock")
     with web_machines(bench) as machines:
-        yield Site(machines, {name: static_recipe(bench.programs[0].path, name, machines, options)
-                              for name, options in ((STATIC, ""), (FAST_STATIC, FAST_CHECKS))}, proxies.Discovery(""))
+        recipes = (static_recipe(serf, TUNED, machines, OBSERVE, f"stats socket {admin_socket} level admin"),
+                   static_recipe(serf, STATIC, machines), static_recipe(serf, FAST_STATIC, machines, FAST_CHECKS))
+        yield Site(machines, {recipe.name: recipe for recipe in recipes}, proxies.Discovery(""), admin_socket=admin_socket)
 
 
 @contextlib.contextmanager
@@ -233,9 +245,9 @@ class Faults:
 class Scenario:
     name: str
     cause: Callable[[Faults], None]
-    # Only discovery fails, which cannot affect the static proxy. The recipes without a last resort do not take part.
+    # Only discovery fails, which cannot affect a static proxy. The recipes without a last resort do not take part.
     is_discovery_fault: bool = False
-    delay_ratio: float | None = None  # the target for delayed requests, relative to each baseline
+    delay_ratio: float | None = None  # the target for delayed requests, relative to the baselines with default checks
 
 
 SCENARIOS = (Scenario("services crash", Faults.crash_services), Scenario("rollout", Faults.roll_out),
@@ -269,7 +281,7 @@ def measure(bench: Any, scenario: Scenario, sites: list[Site], outages: contextl
         for site in sites:
             site.running = {name: stack.enter_context(proxies.Proxy(recipe, site.discovery, bench.directory).running())
                             for name, recipe in site.recipes.items()
-                            if name in (SHIPPED, STATIC) or not scenario.is_discovery_fault}
+                            if name in (SHIPPED, TUNED, STATIC) or not scenario.is_discovery_fault}
         time.sleep(SETTLE_SECONDS)
         for name, proxy in (item for site in sites for item in site.running.items()):
             client = HttpClient(proxies.HOST, proxy.port, f"/slow/{RESPONSE_SECONDS}", TIMEOUT_SECONDS)
@@ -282,37 +294,61 @@ def measure(bench: Any, scenario: Scenario, sites: list[Site], outages: contextl
     return {name: count(loads[name].results, each) for each in faults for name in each.site.running}
 
 
-def describe(counts: Counts) -> str:
-    errors = "".join(f" [{error}]" for error in sorted(counts.errors))
-    return (f"{counts.failed} failed{errors} and {counts.delayed} delayed of {counts.sent:,}, slowest {counts.slowest:.2f} s, "
-            f"{counts.lost_in_flight} lost in flight")
+def describe(runs: list[Counts]) -> str:
+    def figure(name: str) -> str:
+        values = [getattr(counts, name) for counts in runs]
+        return f"{number_text(statistics.median(values))}{range_text(values)}"
+    errors = "".join(f" [{error}]" for error in sorted({error for counts in runs for error in counts.errors}))
+    return (f"{figure('failed')} failed{errors} and {figure('delayed')} delayed of {figure('sent')}, "
+            f"slowest {figure('slowest')} s, {figure('lost_in_flight')} lost in flight")
 
 
-def scenario_rows(scenario: Scenario, counts: dict[str, Counts]) -> Iterator[Row]:
-    ours = counts[SHIPPED]
-    for name in (name for name in (STATIC, CONSUL) if name in counts):
-        yield Row(f"{scenario.name}: failed requests (against {name})", ours.failed, counts[name].failed, limit=0)
-        yield Row(f"{scenario.name}: requests over {DELAYED_SECONDS} s (against {name})", ours.delayed, counts[name].delayed,
-                  ratio=scenario.delay_ratio)
-    others = [counts[name] for name in OTHERS if name in counts]
+def describe_proxies(runs: list[dict[str, Counts]]) -> str:
+    return "".join(f"\n  - {name}: {describe([run[name] for run in runs])}" for name in runs[0])
+
+
+def scenario_rows(scenario: Scenario, runs: list[dict[str, Counts]]) -> Iterator[Row]:
+    failed = {name: [run[name].failed for run in runs] for name in runs[0]}
+    delayed = {name: [run[name].delayed for run in runs] for name in runs[0]}
+    for name in (name for name in (TUNED, STATIC, FAST_STATIC, CONSUL) if name in runs[0]):
+        yield median_row(f"{scenario.name}: failed requests (against {name})", failed[SHIPPED], failed[name], limit=0)
+        yield median_row(f"{scenario.name}: requests over {DELAYED_SECONDS} s (against {name})", delayed[SHIPPED],
+                         delayed[name], ratio=scenario.delay_ratio if name in (STATIC, CONSUL) else None)
+    others = [name for name in OTHERS if name in runs[0]]
     if others:
-        yield Row(f"{scenario.name}: failed requests, other recipes", sum(each.failed for each in others), None, limit=0)
-    yield Row(f"{scenario.name}: slowest request", max(each.slowest for each in (ours, *others)), None, "s",
-              limit=PROMISED_SECONDS, note="; ".join(f"{name}: {describe(each)}" for name, each in counts.items()))
+        yield median_row(f"{scenario.name}: failed requests, other recipes",
+                         [sum(run[name].failed for name in others) for run in runs], limit=0)
+    slowest = [max(run[name].slowest for name in (SHIPPED, *others)) for run in runs]
+    yield median_row(f"{scenario.name}: slowest request", slowest, unit="s", limit=PROMISED_SECONDS,
+                     note=f"median and range of {len(runs)} runs{describe_proxies(runs)}")
 
 
-def request_rows(bench: Any) -> Iterator[Row]:
-    bench.cutoff(SCENARIO_SECONDS)
-    recipes = {recipe.name: recipe for recipe in proxies.recipes() if recipe.name in OTHERS and proxies.find(recipe.program)}
-    if BY_DNS not in recipes:
-        raise Skipped("HAProxy is not installed")
+def run_scenarios(bench: Any, recipes: dict[str, Any], consul: str | None) -> dict[Scenario, dict[str, Counts]]:
+    """Each run has new sites, because the last scenario kills most of their machines."""
     variants = [cserf_site(bench, {SHIPPED: proxies.shipped()[0], **recipes}), static_site(bench)]
-    if program := find_consul():
-        bench.progress(f"{consul_version(program)} with {SERVERS} servers")
-        variants.append(consul_site(bench, program, recipes[BY_DNS]))
+    if consul:
+        variants.append(consul_site(bench, consul, recipes[BY_DNS]))
+    counts = {}
     with contextlib.ExitStack() as stack:
         sites = [stack.enter_context(variant) for variant in variants]
         for scenario in SCENARIOS:
-            yield from scenario_rows(scenario, measure(bench, scenario, sites, stack))
+            counts[scenario] = measure(bench, scenario, sites, stack)
+            bench.progress(f"{scenario.name}{describe_proxies([counts[scenario]])}")
+    return counts
+
+
+def request_rows(bench: Any) -> Iterator[Row]:
+    bench.cutoff(bench.scale.request_runs * SCENARIO_SECONDS)
+    recipes = {recipe.name: recipe for recipe in proxies.recipes() if recipe.name in OTHERS and proxies.find(recipe.program)}
+    if BY_DNS not in recipes:
+        raise Skipped("HAProxy is not installed")
+    if program := find_consul():
+        bench.progress(f"{consul_version(program)} with {SERVERS} servers")
+    runs = []
+    for number in range(1, bench.scale.request_runs + 1):
+        bench.sample_load(f"before run {number} of requests")
+        runs.append(run_scenarios(bench, recipes, program))
+    for scenario in SCENARIOS:
+        yield from scenario_rows(scenario, [run[scenario] for run in runs])
     if missing := [name for name in OTHERS if name not in recipes] + ([] if program else ["Consul"]):
         raise Skipped(f"not installed: {', '.join(missing)}; Consul and Traefik come from conda-forge, or from the PATH")

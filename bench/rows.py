@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from clusters import Agent, Cluster, LogReader
 from processes import (MEGABYTE, cpu_seconds, datagrams_lost, drop_from_page_cache,
                        loopback_bytes, memory, seconds_until_answer)
-from row import Row
+from row import Row, median_row
 import api_rows
 import dns_rows
 import failover_rows
@@ -54,6 +54,7 @@ class Scale:
     form_ours: int = 500
     form_reference: int = 200
     thousands: tuple = ((1_000, 25),)  # agents, and the seconds that they may take
+    thousand_runs: int = 3
     form_cutoff: float = 300   # only so that a cluster that never converges ends
     starts: int = 10
     reference_starts: int = 2
@@ -77,6 +78,7 @@ class Scale:
     failover_machines: int = 12
     failover_rounds: int = 2
     failover_crashes: int = 5  # a majority must remain
+    request_runs: int = 3
     request_machines: int = 6
     request_faults: int = 4    # two machines must remain
     region_members: int = 36
@@ -92,7 +94,8 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               rpc_events=5_000, rpc_calls=100, queries=3, event_rates=(100, 200), event_seconds=2,
               single_events=5, api_events=10, dns_queries=1_000, quiet_seconds=2,
               health_changes=6, region_members=12, region_events=40, failover_machines=3,
-              failover_rounds=1, failover_crashes=1, request_machines=3, request_faults=1)
+              failover_rounds=1, failover_crashes=1, request_machines=3, request_faults=1,
+              request_runs=2)
 
 
 def median_of_both(bench, runs, measure):
@@ -472,9 +475,11 @@ def thousand_rows(bench):
     """What two cores can't do with agents of Serf, which are a tenth as many in `form`."""
     for count, limit in bench.scale.thousands:
         cutoff = 2 * bench.scale.form_cutoff
-        agreed, cpu = form(bench, bench.programs[0], count, cutoff)
-        yield Row(f"{count:,} agents until all know all", agreed or cutoff, None, "s", limit=limit,
-                  ours_cut=agreed is None, note=f"{cpu:.0f} s of CPU")
+        times, cpu = zip(*[form(bench, bench.programs[0], count, cutoff)
+                           for _ in range(bench.scale.thousand_runs)])
+        yield median_row(f"{count:,} agents until all know all", [each or cutoff for each in times],
+                         unit="s", limit=limit, ours_cut=2 * times.count(None) >= len(times),
+                         note=f"{spread(times, cutoff)}; {statistics.median(cpu):.0f} s of CPU")
 
 
 def worst(times, cutoff):
