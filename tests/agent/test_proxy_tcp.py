@@ -202,7 +202,8 @@ def test_there_is_no_last_resort(site):
         server.accept()
 
 
-def test_no_connection_to_the_only_instance_fails_while_its_agent_restarts(site):
+@pytest.mark.parametrize("strict", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_no_connection_to_the_only_instance_fails_while_its_agent_restarts(site, strict):
     machine, = site.start(1)
     agent, = site.agents
     passes = site.cluster.directory / "passes"
@@ -211,7 +212,7 @@ def test_no_connection_to_the_only_instance_fails_while_its_agent_restarts(site)
         agent.interrupt()
         site.cluster.wait_status(agent.name, "left")
         site.wait_sent(25)
-        agent.config["services"]["web"]["check"] = check
+        agent.config["services"]["web"].update(check=check, strict=strict)
         site.start_again(agent)
         site.cluster.wait_status(agent.name, "alive")
         site.wait_sent(25)

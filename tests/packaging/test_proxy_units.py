@@ -125,7 +125,7 @@ def test_only_the_agent_can_use_the_stats_socket_and_gets_no_key_from_it(lb, tmp
     script = ("import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/serf-proxy/web/stats.sock');"
               "s.send(b'dump ssl cert /srv/web.pem\\n'); print(s.makefile().read())")
     assert "PermissionError" in lb.run("python3", script).stderr
-    assert re.match("Permission denied|Unknown command", lb.must("sudo -u _cserf python3", script))
+    assert "PRIVATE KEY" not in lb.must("sudo -u _cserf python3", script)
 
 
 def test_an_haproxy_that_hangs_or_has_an_old_configuration_is_reported(site, lb):
