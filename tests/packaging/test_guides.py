@@ -39,8 +39,8 @@ def test_the_events_guide_adds_a_handler_that_works_in_the_sandbox(machine):
 
 def test_the_api_guide_reaches_the_socket(machine):
     function = code_block("http-api.md", "api()")[2:]
-    printed = [machine.must(function + request + " --fail") for request in re.findall(r"(?m)^\$ (api .*)", page("http-api.md"))
-               if not re.search("watch|response/", request)]
+    requests = re.findall(r"(?m)^\$ (api (?!.*(?:watch|response/)).*)", page("http-api.md").partition("## Errors")[0])
+    printed = [machine.must(f"{function}{request} --fail") for request in requests]
     assert "web-1" in json.dumps(printed)
 
 

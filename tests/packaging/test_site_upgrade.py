@@ -18,13 +18,12 @@ def install(site, directory, machines):
     steps = code_block("upgrading.md", "try-restart").replace("./dist", f"-y --allow-downgrades ./{directory}")
     for machine in machines:
         site.type(machine, steps.replace("systemctl try-restart backup", "true"))
-        site.wait_healthy()
+        site.wait_serving("web-1", "web-2")
 
 
 def deploy(site, version):
     site.lb.must(f"sudo serf deploy -settle=2s web {version}")
     site.wait_versions(version, version)
-    site.wait_healthy()
 
 
 def test_no_request_fails_through_an_upgrade_and_a_rollback(tmp_path_factory, private_network):
@@ -46,6 +45,7 @@ def test_no_request_fails_through_an_upgrade_and_a_rollback(tmp_path_factory, pr
             install(site, "new", machines[:2])
             deploy(site, "v2")
             install(site, "new", machines[2:])
+            site.wait_healthy()
             for machine, command in ((site.lb, "cluster"), (site.webs[0], "join")):
                 assert "Nothing has changed" in machine.must(f"sudo serf setup {command}", site.token)
             assert "version v2 on 2 instances" in site.lb.must("sudo serf status")
@@ -55,5 +55,6 @@ def test_no_request_fails_through_an_upgrade_and_a_rollback(tmp_path_factory, pr
         with no_request_fails():
             site.follow(passage("upgrading.md", "Roll back to 0.9.0"))
             install(site, ".", machines)
+            site.wait_healthy()
             assert "version v1 on 2 instances" in site.lb.must("sudo serf status")
             deploy(site, "v2")
