@@ -388,3 +388,25 @@ TEST_F(a_rollout_does_not_repeat_the_check_of_an_instance_on_standby, set_up, te
     run_for(20, false, POLLING);
     assert_int_equal(status()->failures, 1);
 }
+
+TEST(the_address_check_of_a_strict_service_has_the_schedule_of_its_first_check)
+{
+    const char *web = "{'port': 80, 'strict': true, 'check': {'url': 'tcp://127.0.0.1:80', "
+                      "'interval': '7s', 'timeout': '3s', 'failure_threshold': 5, "
+                      "'success_threshold': 4}}";
+    BUFFER(text, 1024);
+    SCOPED(text_map_fini) struct text_map services = {0};
+    SCOPED(service_catalog_fini) struct service_catalog catalog = {0};
+    text_map_set(&services, span_text("api"), span_text("\"tcp://127.0.0.1:81\""));
+    text_map_set(&services, span_text("web"), span_text(with_double_quotes(&text, web)));
+    const struct agent_config settings = {
+        .services = services, .protocol = 5, .check_interval = INT32_MAX};
+    assert_true(service_catalog_load(&catalog, &settings, IGNORED_ERROR));
+    assert_int_equal(catalog.check_count, 4);
+    const struct check_spec *added = &catalog.checks[2].spec;
+    assert_int_equal(added->role, CHECK_PUBLISHED_ADDRESS);
+    assert_int_equal(added->interval, 7 * NANOSECONDS_PER_S);
+    assert_int_equal(added->timeout, 3 * NANOSECONDS_PER_S);
+    assert_int_equal(added->failure_threshold, 5);
+    assert_int_equal(added->success_threshold, 4);
+}

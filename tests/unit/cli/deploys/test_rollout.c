@@ -556,3 +556,26 @@ TEST(an_instance_that_starts_failing_before_its_turn_still_goes_next)
     assert_ends(world, ROLLOUT_SUCCEEDED, 4);
     assert_int_equal(pipeline->visits[3].batch, 2);
 }
+
+/* Returns whether a rollout gives way on this report, which arrives before the instance's turn. */
+static bool yields_to(struct turn_report report, uint64_t inherited_stamp)
+{
+    SCOPED(rollout_fini)
+    struct rollout rollout = {
+        .options = {.id = 1, .is_deploy = true, .inherited_stamp = inherited_stamp}};
+    const struct instance_view view = {
+        .presence = PRESENCE_ALIVE, .state = HEALTH_PASSING, .selected = true};
+    report.agent = 1;
+    assert_true(rollout_list(&rollout, span_text("a"), view));
+    rollout_reported(&rollout, span_text("a"), SECONDS(1), &report);
+    return rollout.status == ROLLOUT_SUPERSEDED;
+}
+
+TEST(only_a_catch_up_yields_an_instance_that_another_rollout_has_claimed_or_updated)
+{
+    assert_true(yields_to((struct turn_report){.stamp = 4, .busy = true}, 5));
+    assert_true(yields_to((struct turn_report){.stamp = 5}, 5));
+    assert_true(yields_to((struct turn_report){.stamp = 6}, 5));
+    assert_false(yields_to((struct turn_report){.stamp = 4}, 5));
+    assert_false(yields_to((struct turn_report){.stamp = 6, .busy = true}, 0));
+}
