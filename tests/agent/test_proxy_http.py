@@ -328,6 +328,8 @@ def test_the_manuals_settings_for_tls_reach_an_instance_whose_handshakes_are_slo
                          (" check ", f" check {tls.replace('FILE', str(certificate))} ")]:
             assert old in text
             text = text.replace(old, new)
+        if subprocess.run([proxy.executable, "-cc", "version_atleast(3.3)"], check=False).returncode == 0:
+            text = text.replace(" ca-file ", f" {re.search('also add `(.*?)`', advice)[1]} ca-file ")
         proxy.template.write_text(text, "utf-8")
         proxy.restart_renderer()
         wait_until(lambda: "ca-file" in proxy.config.read_text("utf-8") and proxy.is_loaded(), "the new template is in effect")

@@ -11,7 +11,8 @@ from agents import OURS, next_port, wait_until
 from browser import CHROMIUM, Browser
 
 REPORT = "certificate 1000 /srv/old.pem\ncertificate 4102444800 /srv/<b>new.pem\n"
-EXPIRED, EXPIRING = "web-proxy on lb serves the expired certificate /srv/old.pem", "/srv/<b>new.pem expires at 2100-01-01T00:00:00Z"
+EXPIRED = "web-proxy on lb serves the expired certificate /srv/old.pem"
+EXPIRING = "/srv/<b>new.pem expires at 2100-01-01T00:00:00Z"
 
 
 @pytest.fixture(name="lb")
@@ -49,4 +50,5 @@ def test_the_web_ui_shows_both_as_text(lb, tmp_path_factory):
     with contextlib.closing(Browser(tmp_path_factory.mktemp("chromium"))) as browser:
         browser.open(f"http://{lb.config['http_addr']}/")
         for text in (EXPIRED, EXPIRING):
-            wait_until(lambda: (text in (seen := browser.evaluate("document.body?.innerText ?? ''")), seen), f"the page shows {text}")
+            wait_until(lambda: (text in (seen := browser.evaluate("document.body?.innerText ?? ''")), seen),
+                       f"the page shows {text}")

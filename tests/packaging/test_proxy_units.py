@@ -15,11 +15,10 @@ from walkthrough import ADDRESSES, Site, no_request_fails
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
-UNPACKED = REPOSITORY / "build/haproxy"
+UNPACKED = {path.parent.name: path.parent for path in REPOSITORY.glob("build/haproxy*/*/haproxy")}
 CONFIG = "/var/lib/serf-proxy/web.cfg"
 WORKER = "$(pgrep -n -P $(systemctl show --value -p MainPID serf-proxy@web))"
-EVERY_VERSION = pytest.mark.parametrize("lb", ["installed", *sorted({"experimental", *(
-    path.parent.name for path in UNPACKED.glob("*/haproxy"))})], indirect=True)
+EVERY_VERSION = pytest.mark.parametrize("lb", ["installed", *sorted({"experimental", *UNPACKED})], indirect=True)
 
 
 @pytest.fixture(scope="module")
@@ -38,10 +37,10 @@ def lb(site, request):
     """The proxy's machine, without a proxy."""
     version = getattr(request, "param", "installed")
     if version != "installed":
-        if not (UNPACKED / version / "haproxy").exists():
+        if version not in UNPACKED:
             pytest.skip(f"run: tools/unpack-haproxy {version}")
         if not (site.lb.root / "opt" / version).exists():
-            shutil.copytree(UNPACKED / version, site.lb.root / "opt" / version, symlinks=True)
+            shutil.copytree(UNPACKED[version], site.lb.root / "opt" / version, symlinks=True)
         site.lb.must("sudo install /dev/stdin /usr/local/sbin/haproxy", f'#!/bin/sh\nexec /opt/{version}/haproxy "$@"\n')
     site.lb.must("sudo serf wait -service=web -alive=2")
     yield site.lb
@@ -69,8 +68,8 @@ def filter_proxy(web, action="drop"):
 
 
 def drop_in(lb, lines):
-    lb.must("sudo install -D -m 644 /dev/stdin /run/systemd/system/serf-proxy@.service.d/test.conf && sudo systemctl daemon-reload",
-            f"[Service]\n{lines}\n")
+    lb.must("sudo install -D -m 644 /dev/stdin /run/systemd/system/serf-proxy@.service.d/test.conf", f"[Service]\n{lines}\n")
+    lb.must("sudo systemctl daemon-reload")
 
 
 # --- the status ---
@@ -150,9 +149,11 @@ def test_a_deploy_a_reboot_and_a_dead_machine_raise_no_alarm_about_the_proxy(sit
         site.webs[0].power_off()
         site.webs[0].boot()
         site.wait_healthy()
+        lb.wait("! ls /var/lib/serf-proxy/.*-run")  # Until the reload has ended, web-2 is the only instance.
         with requests.paused():
             site.webs[1].power_off(graceful=False)
         wait_status(lb, 2, "web-2 failed")
+        print(requests.errors(), lb.must("sudo journalctl -b -o short-precise -u 'serf*' | grep -v ' 200 '"))
     assert '"failed"' in past_findings(lb) and '"proxy-' not in past_findings(lb)
 
 
@@ -271,5 +272,5 @@ def test_a_proxy_of_the_last_release_is_watched_after_the_upgrade_and_survives_a
         assert '"proxy-blocked"' in past_findings(lb) and '"proxy-failing"' not in past_findings(lb)
         lb.must("sudo dpkg -i released.deb")
         lb.wait(f"! grep stats.sock {CONFIG}")
-        wait_status(lb, 0)
+        lb.wait("sudo serf services web-proxy && sudo serf status -check")
         lb.must("sudo dpkg -i cserf_*.deb")

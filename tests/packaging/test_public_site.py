@@ -112,7 +112,8 @@ def test_the_status_watches_caddy_and_its_certificate(site):
     site.lb.must("sudo systemctl stop caddy")
     wait_status(site.visitor, 2, "web-https is failing")
     site.lb.must("sudo sh -e", f"""cd /etc/caddy; systemctl start caddy
-        openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -days 5 -subj /CN=web -addext subjectAltName=DNS:web.example
+        openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -days 5 \
+            -subj /CN=web -addext subjectAltName=DNS:web.example
         chown caddy key; cat cert >>{TRUSTED}""")
     sites = code_block("haproxy.md", "api.example {")
     configure_caddy(site.lb, sites.replace("{", "{\n    tls /etc/caddy/cert /etc/caddy/key", 1))

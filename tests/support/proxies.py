@@ -50,7 +50,7 @@ def shipped(*flags: str) -> list[Recipe]:
     name = " ".join(["serf setup proxy", *(flag.split("=")[0] for flag in flags)])
     return [Recipe(name, "haproxy", "", flags),
             *(Recipe(f"{name} on {path.parent.name}", "haproxy", "", flags, str(path))
-              for path in sorted(REPOSITORY.glob("build/haproxy/*/haproxy")))]
+              for path in sorted(REPOSITORY.glob("build/haproxy*/*/haproxy")))]
 
 
 def recipes() -> list[Recipe]:
