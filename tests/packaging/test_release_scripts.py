@@ -138,7 +138,7 @@ def test_a_script_whose_unit_is_killed_leaves_nothing_drained(web):
 
 
 def test_a_process_that_the_script_starts_in_a_scope_can_keep_writing(web):
-    set_script(web, "systemd-run --scope setsid --fork sh -c 'until [ -e /srv/flag-end ]; do sleep 0.2; done; echo late $((6*7))'")
+    set_script(web, "systemd-run --scope setsid --fork sh -c 'until [ -e /srv/flag-end ]; do sleep 1; done; echo late $((6*7))'")
     deploy(web)
     web.wait("systemctl is-active serf-deploy@web | grep inactive")
     web.wait("sudo touch /srv/flag-end; sudo journalctl --identifier=deploy-web | grep 'late 42'")
