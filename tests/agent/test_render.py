@@ -530,7 +530,11 @@ def write_blocks(directory, *conditions, old=None):
 def test_an_agent_that_has_not_joined_only_adds_its_own_healthy_instance(cluster, tmp_path, services, old, new):
     alone = cluster.agent(OURS, "web-1", WEB, "-tag=svc:db=80:failing", f"-retry-join={next_host()}")
     template, path = write_blocks(tmp_path, *(f"service={name}" for name in services.split()), old=old)
-    assert (once(alone, template, path).returncode, path.read_text("ascii")) == ((0, new) if new else (1, old))
+    assert (once(alone, template, path).returncode, path.read_text("ascii")) == (1, old)
+    render = Render(alone, template, path, f"-status-file={tmp_path}/status")
+    wait_until((tmp_path / "status").exists, "the first update")
+    assert path.read_text("ascii") == (new or old)
+    render.stop()
 
 
 def test_a_file_without_peers_follows_an_agent_that_has_not_joined(cluster, tmp_path):

@@ -64,5 +64,3 @@ def refusal(machine, arguments, token="", undone=False):
 
 def block(machine, rule):
     machine.must(f"sudo nft 'flush ruleset; table inet test {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'")
-
-

@@ -50,8 +50,9 @@ def test_a_rollback_without_its_download_says_that_it_uses_the_kept_copy(host):
     host.deploy("v1", "first")
     host.deploy("v2", "second")
     host.archive("v1").unlink()
-    done = host.release("v1")
-    assert done.returncode == 0 and done.stdout.startswith("serf-notice: v1") and host.current.read_text("ascii") == "first"
+    for _ in ("an updated instance", "an untouched one"):
+        done = host.release("v1")
+        assert done.returncode == 0 and done.stdout.startswith("serf-notice: v1") and host.current.read_text("ascii") == "first"
 
 
 @pytest.mark.parametrize("version, prelude", [("v404", ""), ("main", ""), ("main", "curl() { : >incoming/archive; return 18; }")],
@@ -61,6 +62,15 @@ def test_a_bad_download_fails_and_leaves_the_running_release(host, version, prel
     host.archive("main").write_bytes(host.archive("main").read_bytes()[:40])
     assert host.release(version, prelude).returncode != 0
     assert host.current.read_text("ascii") == "first" and sorted(os.listdir(host.root / "web")) == ["current", "releases"]
+
+
+@pytest.mark.parametrize("version, http_status, succeeds", [("main", "000", False), ("main", "503", False),
+                                                            ("main", "404", True), ("v1", "503", True)])
+def test_an_outage_of_the_server_allows_a_rollback_but_fails_the_running_version(host, version, http_status, succeeds):
+    host.deploy("v1", "first")
+    host.deploy("main", "second")
+    host.script = host.script.replace("url=file://", "url=https://downloads.example")
+    assert (host.release(version, f"curl() {{ echo {http_status}; return 22; }}").returncode == 0) == succeeds
 
 
 def test_the_five_releases_that_were_used_last_are_kept_with_the_running_one(host):

@@ -183,11 +183,12 @@ static bool has_nothing_to_lose(const struct rendering *rendering, const struct 
 {
     const struct member_list *list = &rendering->view.list;
     size_t self = member_list_find(list, span_text(rendering->view.name));
+    if (rendering->options->once) /* it would not correct the file after the join */
+        return false;
     if (self < list->count && update_adds_own_instance(update, &list->members[self]))
         return true;
-    return !rendering->options->once &&
-           (rendering->lists_no_peers || span_equal(update->old, update->new) ||
-            update_replaces_no_members(update));
+    return rendering->lists_no_peers || span_equal(update->old, update->new) ||
+           update_replaces_no_members(update);
 }
 
 /* Returns whether the list is too unreliable to write. An isolated agent's list is still better
