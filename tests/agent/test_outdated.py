@@ -133,7 +133,7 @@ def test_an_instance_stays_out_through_its_turn_and_a_failed_script_leaves_it_ou
 def test_an_instance_in_maintenance_misses_the_deploy_and_is_skipped_until_that_ends(fleet):
     _, b = fleet.start("ab")
     b.agent.cli("maint", "-enable")
-    fleet.deploy("v2")
+    assert "run: serf deploy -catch-up web" in fleet.deploy("v2").stderr
     assert "Skipped b, which is in maintenance" in fleet.deploy("-catch-up").stdout
     fleet.deploy("-catch-up", "-no-skip", status=1)
     b.agent.cli("maint", "-disable")

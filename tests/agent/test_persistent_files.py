@@ -222,7 +222,7 @@ def test_a_file_size_limit_does_not_kill_the_agent(cluster, disk):
 
 def test_a_join_with_the_wrong_key_names_the_fix(cluster):
     contact = cluster.agent(OURS, "contact", f"-encrypt={NEW}")
-    for key, remedy in ((f"-encrypt={OLD}", "copy the keyring file of a member there"),
+    for key, remedy in ((f"-encrypt={OLD}", "install and use it with serf keys"),
                         ("-log-level=info", "set encrypt_key or keyring_file")):
         refused = cluster.agent(OURS, None, key).run("join", contact.address)
         assert refused.returncode == 1 and remedy in refused.stdout

@@ -232,8 +232,7 @@ static void explain_idleness(const struct plan *plan, const struct rolling_query
                   rolling->progress);
     }
     if (stamp == 0)
-        fprintf(rolling->progress, "No instance of %s has the release of a complete deploy\n",
-                rolling->service);
+        fprintf(rolling->progress, "No complete deploy of %s is known yet\n", rolling->service);
     fputs("Nothing to catch up\n", rolling->progress);
 }
 

@@ -75,6 +75,14 @@ static bool mark(const struct rolling_query *rolling, const struct rollout *roll
     }
 }
 
+static bool has_skipped(const struct rollout *rollout)
+{
+    for (size_t i = 0; i < rollout->count; i++)
+        if (rollout_outcome(rollout, rollout->instances[i]) == OUTCOME_SKIPPED)
+            return true;
+    return false;
+}
+
 void deploy_mark_complete(const struct rolling_query *rolling, const struct rollout *rollout,
                           bool restricted, struct rpc_client *client)
 {
@@ -88,4 +96,7 @@ void deploy_mark_complete(const struct rolling_query *rolling, const struct roll
     if (!mark(rolling, rollout, client, &error))
         advise("warning: this deploy may not be marked as complete on every instance: %s",
                buffer_text(&error));
+    else if (has_skipped(rollout))
+        advise("once the skipped instances are back, run: serf deploy -catch-up %s",
+               rolling->service);
 }

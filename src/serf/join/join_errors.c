@@ -38,8 +38,7 @@ static void append_error(struct buffer *out, bool one_line, const char *text)
 static const char *fix_for(enum error_code code)
 {
     if (code == ERROR_PEER_KEY_UNKNOWN)
-        return "this member does not have that cluster's key; copy the keyring file of a member "
-               "there, and restart";
+        return "this member does not have that cluster's key; install and use it with serf keys";
     if (code == ERROR_PEER_IS_ENCRYPTED)
         return "set encrypt_key or keyring_file to the key of that cluster";
     return NULL;
