@@ -303,6 +303,8 @@ def test_what_does_not_return_from_a_patch_night_stays_an_outage(site):
         return done.returncode == 1 and "Service web has 1 healthy instance; expected 2" in done.stdout, done.stdout
     wait_until(is_a_warning, "only the second instance is missing")
     site.webs[1].boot()
+    site.wait_states("failing", "passing")  # web-1 lost its version along with the service, and is outdated like a new instance.
+    assert "Done: web-1\n" in site.lb.must("sudo serf deploy -catch-up web 2>&1")
     site.wait_healthy()
 
 
