@@ -45,8 +45,8 @@ def test_the_api_guide_reaches_the_socket(machine):
 
 
 def test_a_check_can_be_changed_in_the_file_that_the_guide_names(machine):
-    check = json.loads(code_block("failure-detection.md", "failure_threshold"))
-    machine.write("/etc/serf/service-web.json", json.dumps({"services": {"web": {"port": 8080, "check": check}}}))
+    check = json.loads("{" + code_block("failure-detection.md", "failure_threshold") + "}")
+    machine.write("/etc/serf/service-web.json", json.dumps({"services": {"web": {"port": 8080, **check}}}))
     machine.must("sudo systemctl reload serf")
     machine.wait("sudo serf services -all web | grep failing")
     assert "Kept /etc/serf/service-web.json" in set_up(machine, "service web 8080")
