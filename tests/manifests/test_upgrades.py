@@ -42,9 +42,16 @@ def flattened(text):
     return found
 
 
+def without_new_kinds(path, value):
+    """SerfFinding leaves each kind of finding to its own alert, if it has one. No released agent reports these kinds."""
+    exclusion = ' kind!~"proxy-failing|proxy-blocked|proxy-empty|certificate-expired",'
+    return value.replace(exclusion, "") if path.endswith("/SerfFinding/expr") else value
+
+
 def changed(then, now):
     """Returns the released fields that have another value now, with both values. A later release may add fields."""
-    return {path: (value, now.get(path)) for path, value in then.items() if path not in now or now[path] != value}
+    return {path: (value, now.get(path)) for path, value in then.items()
+            if path not in now or value not in (now[path], without_new_kinds(path, now[path]))}
 
 
 def rendered(chart, *words):

@@ -291,7 +291,7 @@ def test_the_build_runs_its_scripts_with_the_python_of_meson(static_build):
     interpreters = {Path(word).name: before for command in commands_of(build) if " -c " not in command
                     for before, word in zip(["", *shlex.split(command)], shlex.split(command))
                     if (build / word).resolve().is_relative_to(ROOT) and is_python_script(build / word)}
-    assert interpreters == {"embed-web-ui": str(python), "markdown-to-manual": str(python)}
+    assert interpreters == dict.fromkeys(["embed-templates", "embed-web-ui", "markdown-to-manual"], str(python))
 
 
 @pytest.mark.parametrize("tool", ["cluster", "serf-sim", "sim-digests"])

@@ -24,7 +24,7 @@ from testrunner.tally import ROOT, Tally, run
 
 ACCEPTED = os.path.join(ROOT, "tests", "accepted_differences.txt")
 # These files test that release's source tree, developer tools or artifacts, and not the program.
-NOT_OF_THE_PROGRAM = ("tests/lint/*", "tests/machines/*", *(f"*/test_{name}.py" for name in """
+NOT_OF_THE_PROGRAM = ("tests/lint/*", *(f"*/test_{name}.py" for name in """
     alerts base_and_chart chart* compose dependencies dist dockerfile image* install* manifests mechanisms mutate
     other_systems packages production protocol_pages publishing real_* release* run_tests scenarios simulator
     upgrades walkthrough written_settings""".split()))
