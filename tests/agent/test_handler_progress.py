@@ -173,7 +173,8 @@ def test_a_handler_that_kills_its_agent_gets_two_attempts(restarts):
 
 
 def test_a_handler_is_told_the_age_of_its_event_with_the_time_in_the_queue(restarts):
-    handler = f"user=echo $SERF_USER_AGE $(cat) >> {restarts.directory}/runs; sleep 2"
+    handler = (f"user=cd {restarts.directory}; payload=$(cat); echo $SERF_USER_AGE $payload >> runs; "
+               "[ $payload != queued ] || { until [ -e sent ]; do sleep 0.1; done; sleep 2; }")
     restarts.start(handler)
     restarts.agent.terminate()
     restarts.send("missed")
@@ -181,6 +182,7 @@ def test_a_handler_is_told_the_age_of_its_event_with_the_time_in_the_queue(resta
     restarts.start(handler)
     wait_until(restarts.runs, "the missed event runs")
     restarts.send("queued", "behind")
+    (restarts.directory / "sent").touch()  # However long the sending has taken, the last event now waits in the queue.
     wait_until(lambda: len(restarts.runs()) == 3, "the others run")
     ages = {payload: int(age) for age, payload in map(str.split, restarts.runs())}
     assert ages["missed"] >= 2 and ages["queued"] + 1 <= ages["behind"] < 100
