@@ -17,7 +17,7 @@ from web_machines import PORT, WebMachine
 
 pytestmark = pytest.mark.unsanitized
 
-FRONT, STRANGER, VISITOR = "127.0.0.2", "127.0.0.3", "192.0.2.7"
+FRONT, OUTSIDER, VISITOR = "127.0.0.2", "127.0.0.3", "192.0.2.7"
 CDN = "\r\n".join(f"10.{n // 250}.{n % 250}.0/24" for n in range(1000))
 
 
@@ -71,8 +71,8 @@ FORWARDED = [
     (FRONT, [f'203.0.113.6, "\\, {VISITOR}, 10.0.0.1'], "https", VISITOR, "https"),
     (FRONT, ["203.0.113.6, unknown"], "https", FRONT, "https"),
     (FRONT, ["10.0.0.1"], "https", "10.0.0.1", "https"),
-    (STRANGER, [FRONT], "https", STRANGER, "http"),
-    (STRANGER, [f"{VISITOR}, {FRONT}"], "https", STRANGER, "http"),
+    (OUTSIDER, [FRONT], "https", OUTSIDER, "http"),
+    (OUTSIDER, [f"{VISITOR}, {FRONT}"], "https", OUTSIDER, "http"),
 ]
 
 
@@ -91,7 +91,7 @@ def check_forwarded(connection, method, lines, proto, address, scheme):
 def test_only_trusted_proxies_name_the_visitor_also_on_a_shared_connection_and_across_a_reload(site):
     start(site, 1, f"-trust={FRONT}, 2001:db8::/64", f"-trust=\ufeff{CDN}\r\n")
     for proxy in site.proxies.values():
-        connections = {peer: site.connect(proxy) for peer in (FRONT, STRANGER)}
+        connections = {peer: site.connect(proxy) for peer in (FRONT, OUTSIDER)}
         for peer, *row in FORWARDED:
             connections[peer].source_address = (peer, 0)
             for method in ("GET", "POST"):

@@ -43,7 +43,7 @@ bool installed_agent_require(struct setup *setup);
  * it validates the configuration with the one planned file instead. */
 bool installed_agent_check(struct setup *setup, const char *omitted);
 
-/* The same with the text `settings` in place of the file `path`. */
+/* The same with the text `settings` instead of the file `path`. */
 bool installed_agent_try(struct setup *setup, const char *path, struct span settings);
 /* Only reads the settings, without the planned files and `omitted`. They need not be valid. */
 bool installed_agent_read(struct setup *setup, const char *omitted);
