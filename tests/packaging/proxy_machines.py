@@ -4,15 +4,9 @@ import subprocess
 import time
 
 from agents import REPOSITORY, timeout_after, wait_until
-from machine import on_each
 
 DAY_S = 86400
 CA = "[ca]\ndefault_ca=c\n[c]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=p\n[p]\nCN=supplied\n"
-
-
-def form_cluster(first, *others):
-    token = first.must("sudo serf setup cluster")
-    on_each(others, lambda machine: machine.must("sudo serf setup join", token))
 
 
 def add_instance(machine, service="web", port=8000):

@@ -10,7 +10,8 @@ import pytest
 from agents import REPOSITORY, timeout_after
 from machine import USER, booted, on_each
 from manual import code_block
-from proxy_machines import add_instance, form_cluster, past_findings, wait_status, write_certificate
+from proxy_machines import add_instance, past_findings, wait_status, write_certificate
+from setup_steps import form_cluster
 from walkthrough import ADDRESSES, Site, no_request_fails
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]

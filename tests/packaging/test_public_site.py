@@ -12,7 +12,8 @@ import pytest
 from agents import timeout_after
 from machine import booted, on_each
 from manual import code_block
-from proxy_machines import DAY_S, add_instance, form_cluster, wait_status
+from proxy_machines import DAY_S, add_instance, wait_status
+from setup_steps import form_cluster
 from steady_requests import HttpClient, SteadyRequests
 from walkthrough import ADDRESSES, Site, passage
 
