@@ -47,8 +47,8 @@ static const char *fix_for(enum error_code code)
     case ERROR_CONNECTION_REFUSED:
         if (default_agent_is_set_up())
             return "no agent listens there: if this machine's agent is stopped, start it with "
-                   "\"sudo "
-                   "systemctl start serf\"; commands find it without -rpc-addr or SERF_RPC_ADDR";
+                   "\"sudo systemctl start serf\"; commands find it without -rpc-addr or "
+                   "SERF_RPC_ADDR";
         return "no agent listens there: start one with \"serf agent\", or set -rpc-addr or "
                "SERF_RPC_ADDR to the rpc_addr of a running agent";
     case ERROR_MISSING_PORT:

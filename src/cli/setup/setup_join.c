@@ -115,8 +115,7 @@ static bool refuse_other_key(struct join *join, bool has_joined)
         join->setup->error,
         "this machine already has a different key.\n"
         "If it has missed a key rotation, run \"sudo serf keys -install=-\" and \"sudo serf keys "
-        "-use=-\" "
-        "here, and paste the cluster's key.\n"
+        "-use=-\" here, and paste the cluster's key.\n"
         "If it belongs to another cluster, leave that one as follows, and repeat this command:\n"
         "  sudo systemctl stop serf && sudo rm -f " KEYRING_FILE " " SNAPSHOT_FILE);
 }
