@@ -141,6 +141,19 @@ void findings_write_json(const struct findings *findings, struct json_writer *js
     json->out->failed |= findings->incomplete;
 }
 
+/* Without the dots, half an address or half a command would pass for a whole one. */
+static void write_brief_text(const struct finding *finding, struct json_writer *json)
+{
+    struct span text = finding_public_text(finding);
+    char shortened[BRIEF_WHAT_SIZE_MAX + 1];
+    if (text.size > BRIEF_WHAT_SIZE_MAX) {
+        text = utf8_prefix(text, BRIEF_WHAT_SIZE_MAX - strlen("..."));
+        snprintf(shortened, sizeof shortened, "%.*s...", SPAN_PRINT(text));
+        text = span_text(shortened);
+    }
+    json_field_string(json, "what", text);
+}
+
 /* Space is scarce, so the reason is repeated only where `serf status -all` combines it with what
  * other members report: for a check, and for maintenance. */
 static void write_brief_finding(const struct finding *finding, bool with_fix,
@@ -151,7 +164,7 @@ static void write_brief_finding(const struct finding *finding, bool with_fix,
     json_field_bool(json, "urgent", finding->urgent);
     if (finding->since > 0)
         json_field_time(json, "since", finding->since);
-    json_field_string(json, "what", utf8_prefix(finding_public_text(finding), BRIEF_WHAT_SIZE_MAX));
+    write_brief_text(finding, json);
     write_subject(finding, json);
     if (finding->reason[0] && finding->members.name_count > 0 &&
         !finding_kind_has(finding->kind, FINDING_IS_FROM_TAGS))

@@ -41,6 +41,19 @@ TEST(a_full_response_keeps_what_only_this_member_knows_without_its_private_part)
                         "\"members\":[\"a\"],\"count\":1}]");
 }
 
+TEST(only_a_finding_that_was_shortened_for_a_response_ends_with_dots)
+{
+    SCOPED(findings_fini) struct findings findings = {0};
+    BUFFER(out, 4096);
+    findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){0}, "%240s", "fits");
+    findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){0}, "%241s",
+                 "10.0.0.1:8000");
+    struct json_writer json = json_writer_make(&out, JSON_STYLE_COMPACT);
+    assert_int_equal(findings_write_brief_json(&findings, span_text("a"), 2000, &json), 0);
+    assert_contains(buffer_text(&out), " fits\"");
+    assert_contains(buffer_text(&out), " 10.0.0.1:...\"");
+}
+
 TEST(own_warnings_do_not_crowd_out_the_first_urgent_finding)
 {
     SCOPED(findings_fini) struct findings findings = {0};
