@@ -66,7 +66,8 @@ def other(program):
 
 def environment(**extra):
     """This process's environment without anything that steers a Serf agent or client."""
-    clean = {key: value for key, value in os.environ.items() if not key.startswith("SERF_")}
+    # pytest removes its variable between two tests, which can happen while a thread of a shared fixture is here.
+    clean = {key: os.environ[key] for key in os.environ if not key.startswith(("SERF_", "PYTEST_CURRENT_TEST"))}
     clean["TZ"] = "UTC"
     return {**clean, **extra}
 

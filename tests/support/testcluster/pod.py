@@ -81,7 +81,7 @@ class Pod(Agent):
 
     def run_container(self, command, variables, log_path, with_token, stdin=subprocess.DEVNULL):
         """A container of the pod: the pod's network, and processes of its own."""
-        passed_on = {key: value for key, value in os.environ.items() if key.endswith("SAN_OPTIONS")}
+        passed_on = {key: os.environ[key] for key in os.environ if key.endswith("SAN_OPTIONS")}
         return self.cluster.network.start(self, command, {**variables, **passed_on, "TZ": "UTC"}, log_path,
                                           stdin=stdin, mounts=self._mounts(with_token))
 
