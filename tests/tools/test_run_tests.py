@@ -309,6 +309,13 @@ def test_slow_tests_run_only_in_test_all(tree, monkeypatch):
     assert run(tree, "suites").stdout.endswith("\n2 passed, 0 failed, 0 skipped\n")
 
 
+def test_a_file_with_only_slow_tests_is_a_job_only_in_test_all(tree, monkeypatch):
+    write(tree, "test_long.py", "import pytest\n\npytestmark = pytest.mark.slow\n\ndef test_a():\n    pass\n")
+    assert "test_long.py" not in run(tree, "suites").stdout
+    monkeypatch.setenv("TEST_ALL", "1")
+    assert "test_long.py: 1 passed" in run(tree, "suites").stdout
+
+
 def test_a_stage_that_builds_nothing_ends_with_its_count(tree):
     add_tool(tree, "run-fuzzers", "echo '  fuzz_dns 10 20'")
     assert run(tree, "fuzz").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")

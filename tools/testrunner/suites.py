@@ -65,6 +65,8 @@ def is_sanitized(path: str) -> bool:
 def jobs(paths: Sequence[str], build: str = "build", tree: str = ROOT, slow: bool = ALL) -> Iterator[Job]:
     durations = known_durations()
     for path in paths:
+        if not slow and tree == ROOT and "slow" in markers(path):
+            continue  # It would run no test, and --record would save that as its duration.
         whole = "unsharded" in markers(path) or slow and "unsharded_in_test_all" in markers(path)
         parts = 1 if whole else max(1, round(durations.get(path, 0) / PART_S))
         for part in range(1, parts + 1):
