@@ -70,7 +70,8 @@ def partition(cluster, left, right, seconds):
 
 
 def assert_resets(watchers, expected):
-    assert {agent: "dropped" in resets_until_now(agent, watcher) for agent, watcher in watchers.items()} == expected
+    reasons = {agent: resets_until_now(agent, watcher) for agent, watcher in watchers.items()}
+    assert {agent: "dropped" in reasons[agent] for agent in watchers} == expected, reasons
 
 
 @DURATIONS
