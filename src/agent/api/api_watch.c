@@ -155,7 +155,7 @@ static void record_discontinuity(struct api_server *server)
     server->continuity = now;
     if (now.has_met_cluster != before.has_met_cluster || now.history_skips != before.history_skips)
         record_reset(server, "joined");
-    else if (now.drops != before.drops && now.has_met_cluster)
+    if (now.drops != before.drops && before.has_met_cluster)
         record_reset(server, "dropped");
 }
 
