@@ -258,6 +258,16 @@ def test_a_watcher_is_reset_once_for_each_death_of_its_member_but_not_for_a_susp
         assert resets_until_now(api, watcher) == resets, (state, incarnation)
 
 
+def test_a_join_does_not_hide_a_death_that_comes_with_it(cluster, agent, api):
+    join(cluster, agent, "b")
+    watcher = open_watch(api)
+    death = protocol.node_state("a", agent.host, 10, protocol.STATE_DEAD)
+    other_cluster = protocol.serf_state(statuses={"c": 1, "d": 1}, event_time=50)
+    protocol.exchange(agent, protocol.push_pull([death], other_cluster))
+    api.ok("GET", "/v1/members")  # ends the turn of the loop
+    assert resets_until_now(api, watcher) == ["joined", "dropped"]
+
+
 def test_a_watcher_is_reset_when_its_member_was_forced_to_leave(cluster, agent, api):
     b = join(cluster, agent, "b")
     watcher = open_watch(api)
