@@ -101,6 +101,7 @@ URL = "http://127.0.0.1:8080/"
     ('{"services": {"web": 8080, "web": 8081}}', '"web" is defined more than once'),
     ('{"checks": {"disk": "true", "disk": "false"}}', '"disk" is defined more than once'),
     ('{"services": {"web": 8080}, "services": {"db": 5432}}', '"services" is defined more than once'),
+    ('{"services": {"web": {"check": "true", "strict": true, "strict": false}}}', "'strict' is given more than once"),
     ('{"services": {"web": {"check": "true", "check": "false"}}}', "'check' is given more than once")])
 def test_a_definition_that_cannot_mean_what_it_says_gets_a_warning(tmp_path, settings, warning):
     done = check_config(tmp_path, settings if isinstance(settings, str) else json.dumps(settings))

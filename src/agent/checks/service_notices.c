@@ -78,9 +78,10 @@ static bool read_url(const struct json_value *check, struct check_url *url)
 /* Looks at the fields of a service or a check, but not into them. */
 static void inspect_fields(const struct inspection *at, const struct json_value *object)
 {
-    static const char keys[] = "port weight check checks url command interval timeout method "
-                               "failure_threshold success_threshold headers body tls_ca_file "
-                               "tls_server_name tls_skip_verify discovery_only";
+    static const char keys[] =
+        "port weight strict check checks url command interval timeout method "
+        "failure_threshold success_threshold headers body tls_ca_file "
+        "tls_server_name tls_skip_verify discovery_only";
     for (struct span rest = span_text(keys), key; (key = take_word(&rest)).size > 0;) {
         size_t count = 0;
         for (const struct json_value *field = object->first; field; field = field->next) {
