@@ -268,6 +268,19 @@ def test_a_join_does_not_hide_a_death_that_comes_with_it(cluster, agent, api):
     assert resets_until_now(api, watcher) == ["joined", "dropped"]
 
 
+@pytest.mark.parametrize("had_a_peer, resets", [(True, ["dropped"]), (False, ["joined"])])
+def test_the_first_watcher_of_a_lone_member_can_tell_a_return_from_a_first_join(cluster, agent, api, had_a_peer, resets):
+    if had_a_peer:
+        join(cluster, agent, "b").kill()
+        wait_until(lambda: agent.statuses()["b"] == "failed", "a declares b failed")
+    watcher = open_watch(api)
+    other = cluster.agent(OURS, "c", profile="local")
+    death = protocol.node_state("a", agent.host, 10, protocol.STATE_DEAD)
+    protocol.exchange(agent, protocol.push_pull([protocol.node_state("c", other.host), death]))
+    wait_until(lambda: agent.statuses().get("c") == "alive", "a lists c")
+    assert resets_until_now(api, watcher) == resets
+
+
 def test_a_watcher_is_reset_when_its_member_was_forced_to_leave(cluster, agent, api):
     b = join(cluster, agent, "b")
     watcher = open_watch(api)

@@ -112,7 +112,12 @@ static void refresh(void *context)
 
 void api_server_check_members(struct api_server *server)
 {
-    if (server && (server->recording || server->queries.count > 0))
+    if (!server)
+        return;
+    /* The first watcher may arrive during an outage, whose end must not pass for the first join. */
+    if (!server->recording && !server->continuity.has_met_cluster)
+        server->continuity.has_met_cluster = node_has_others(server->config.node);
+    if (server->recording || server->queries.count > 0)
         loop_finish_turn(&server->refresh);
 }
 
