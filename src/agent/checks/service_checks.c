@@ -297,7 +297,7 @@ void checks_notice_release(struct checks *checks, struct span service, enum rele
         const struct check_status *status = &checks->statuses[i];
         if (checks->items[i]->spec->role == CHECK_CURRENT_RELEASE &&
             service_name_equal(span_text(status->service), service) &&
-            status->passing != (state == RELEASE_CURRENT))
+            (!status->has_result || status->passing != (state == RELEASE_CURRENT)))
             run_now(checks->items[i]);
     }
 }

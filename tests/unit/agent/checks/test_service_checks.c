@@ -410,3 +410,42 @@ TEST(the_address_check_of_a_strict_service_has_the_schedule_of_its_first_check)
     assert_int_equal(added->failure_threshold, 5);
     assert_int_equal(added->success_threshold, 4);
 }
+
+static enum release_state release;
+static unsigned release_lookups;
+
+static enum release_state look_up_release(void *context, const char *service)
+{
+    (void)context;
+    (void)service;
+    release_lookups++;
+    return release;
+}
+
+/* The clock stands still, so the check's own retry cannot produce the result. */
+static void settle_unknown_release(enum release_state verdict)
+{
+    clock_stop();
+    release = RELEASE_UNKNOWN;
+    release_lookups = 0;
+    config.release_state = look_up_release;
+    configure("{'strict': true}", NULL);
+    loop_turn(config.loop, false);
+    assert_int_equal(release_lookups, 1);
+    assert_false(status()->has_result);
+    release = verdict;
+    checks_notice_release(checks, span_text("web"), release);
+    loop_turn(config.loop, false);
+}
+
+TEST_F(a_release_that_turns_out_to_be_outdated_is_a_problem_at_once, set_up, tear_down)
+{
+    settle_unknown_release(RELEASE_OUTDATED);
+    assert_true(check_is_a_problem(status()));
+}
+
+TEST_F(a_release_that_turns_out_to_be_current_passes_at_once, set_up, tear_down)
+{
+    settle_unknown_release(RELEASE_CURRENT);
+    assert_true(status()->passing);
+}
