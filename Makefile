@@ -42,7 +42,7 @@ check: ## unit tests, simulations and a tour with real agents; needs no privileg
 	@tools/install-packages build
 	@$(PYTHON) tools/run-tests quick
 
-test: ## the full suite: adds every feature with real agents, in about ten minutes
+test: ## the full suite: adds every feature with real agents, in about 15 minutes
 	@tools/install-packages $(test_packages)
 	@tools/unpack-serf
 	@tools/unpack-haproxy
@@ -139,7 +139,7 @@ test-asan: ## the unit tests and real agents under the address, undefined behavi
 	@tools/unpack-serf
 	@$(PYTHON) tools/run-tests sanitizers
 
-test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; two to four hours
+test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; about four hours
 	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
 	@tools/unpack-serf
 	@tools/unpack-haproxy
