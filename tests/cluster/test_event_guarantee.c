@@ -160,6 +160,32 @@ TEST(member_that_restarts_without_a_snapshot_skips_a_retransmitted_event)
     network_free(network);
 }
 
+/* Restarts a member so soon after an event that even the first retransmission reaches the new
+ * instance. Returns how often the event runs there. */
+static uint32_t runs_after_a_quick_restart(bool keeps_snapshot)
+{
+    struct network *network = cluster(4, NULL);
+    struct host *host = &network->hosts[3];
+    network_kill(network, host);
+    send_event(network, &network->hosts[0], "old");
+    network_run(network, SECONDS(1) / 10);
+    if (!keeps_snapshot)
+        buffer_reset(&host->snapshot);
+    start(network, 3, NULL);
+    network_run(network, SECONDS(1) / 2);
+    join(network, host, 0);
+    network_run(network, SECONDS(20));
+    uint32_t count = runs(host, "old");
+    network_free(network);
+    return count;
+}
+
+TEST(first_retransmission_runs_on_a_restarted_member_only_if_that_has_its_snapshot)
+{
+    assert_int_equal(runs_after_a_quick_restart(true), 1);
+    assert_int_equal(runs_after_a_quick_restart(false), 0);
+}
+
 TEST(clone_with_the_snapshot_of_another_member_is_a_newcomer)
 {
     struct network *network = cluster(3, NULL);

@@ -193,20 +193,20 @@ static uint64_t send_message(struct serf *serf, struct span message, uint32_t me
     return bytes;
 }
 
-/* Like send_message. An event that has waited gets its age, because it would look new to a member
- * that has just restarted without a snapshot. */
+/* Like send_message. An event gets its age, however small, because it would look new to a member
+ * that has just restarted without a snapshot. A restart can take less than a gossip interval. */
 static uint64_t retransmit(struct serf *serf, const struct forwarded_message *forwarded,
                            uint32_t member)
 {
-    if (forwarded->message->bytes[0] != SERF_USER_EVENT ||
-        serf->core.now - forwarded->sent < pass_interval)
+    if (forwarded->message->bytes[0] != SERF_USER_EVENT)
         return send_message(serf, atom_span(forwarded->message), member);
     struct user_event_message message;
     if (!message_read(span_from(atom_span(forwarded->message), 1), &user_event_structure, &message))
         return 0;
     const struct user_event event = event_from_message(&message, forwarded->sent);
+    message.age = event_age(&event, serf->core.now);
     BUFFER(encoded, USER_MESSAGE_MAX);
-    event_write(&event, serf->core.now, &encoded);
+    serf_message_write(&encoded, SERF_USER_EVENT, &user_event_structure, &message);
     if (encoded.size > OVERLAY_MESSAGE_MAX) /* a peer's message may leave no space for the age */
         return send_message(serf, atom_span(forwarded->message), member);
     return encoded.failed ? 0 : send_message(serf, buffer_span(&encoded), member);
