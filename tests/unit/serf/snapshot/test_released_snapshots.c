@@ -179,6 +179,25 @@ static const char text_884c1b2[] =
     "# event-ran: 2 1810287043 4261170317\n"
     "# event-ran: 2 1810287043 700402498\n";
 
+static const char text_48fa0e0[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# seed: peer-one 127.66.31.2:7946 127.66.31.2:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3862803995613753875 2091599508 1798758281 1798758281 1\n"
+    "clock: 1\n"
+    "query-clock: 1\n"
+    "# event-due: 1 723303433\n"
+    "# event-sent: 1 723303433 944898590\n"
+    "# event-ran: 1 723303433 2620638790\n"
+    "# event-done: 1 723303433\n"
+    "event-clock: 1\n"
+    "# event-due: 2 1810287043\n"
+    "# event-sent: 2 1810287043 20170657\n"
+    "# event-ran: 2 1810287043 2620638790\n"
+    "# event-ran: 2 1810287043 4261170317\n"
+    "# event-ran: 2 1810287043 700402498\n";
+
 static const struct released_snapshot releases[] = {
     {text_d6be942, 3, 1, 1, 1, 0},
     {text_a73f681, 3, 1, 2, 1, 0},
@@ -190,6 +209,7 @@ static const struct released_snapshot releases[] = {
     {text_20f2eb7, 2, 0, 1, 1, UINT64_C(3862469814142014581)},
     {text_a4d1bbc, 2, 0, 1, 1, UINT64_C(3862662607137685621)},
     {text_884c1b2, 2, 0, 1, 1, UINT64_C(3862702127682137715)},
+    {text_48fa0e0, 2, 0, 1, 1, UINT64_C(3862803995613753875)},
 };
 
 static void assert_holds(struct network *network, const struct buffer *file,
