@@ -1,5 +1,5 @@
 """The way of a proxy's report from its check to the status and the web UI. A script stands in for that check, which needs
-systemd; tests/packaging/test_proxy_units.py has the real one."""
+systemd; tests/machines/test_proxy_units.py has the real one."""
 
 import contextlib
 import json

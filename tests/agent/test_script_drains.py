@@ -1,5 +1,5 @@
 """An agent keeps a service drained while the marker of its release script exists.
-tests/packaging/test_release_scripts.py has the same with the real unit."""
+tests/machines/test_release_scripts.py has the same with the real unit."""
 
 import pytest
 

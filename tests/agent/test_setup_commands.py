@@ -1,5 +1,5 @@
 """The parts of `serf setup` that need no systemd: its arguments, and both sides of a deploy's way to root.
-tests/packaging/test_setup.py has the rest."""
+tests/machines/test_setup.py has the rest."""
 
 import os
 import shutil

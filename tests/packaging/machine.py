@@ -20,6 +20,7 @@ BRIDGE = "machines"
 USER = "admin"
 TIMEOUT_S = 300
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+STRICT = """set -Eeo pipefail; shopt -s inherit_errexit; trap 'echo "status ${PIPESTATUS[*]} from: $BASH_COMMAND" >&2' ERR; """
 
 
 def must(*words):
@@ -125,12 +126,15 @@ class Machine:
                               check=False, timeout=TIMEOUT_S)
 
     def must(self, script, text=""):
-        done = self.run(script, text)
+        """Fails if any command fails, even in a loop or a pipeline. Bash exempts `! a` and the `a` of `a && b` unless they
+        end the script, so join whatever follows those with &&."""
+        done = self.run(STRICT + script, text)
         assert done.returncode == 0, f"{self.name}: {script}\n{done.stdout}{done.stderr}\n{self.journal()}"
         return done.stdout
 
     def wait(self, script, *seconds):
-        wait_until(lambda: ((done := self.run(script)).returncode == 0, done.stdout + done.stderr),
+        """Repeats the script until every command succeeds. Only the last command of a pipeline counts."""
+        wait_until(lambda: ((done := self.run(f"set -e; {script}")).returncode == 0, done.stdout + done.stderr),
                    f"`{script}` succeeds on {self.name}", *seconds)
 
     def journal(self):

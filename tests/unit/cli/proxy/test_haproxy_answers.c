@@ -1,4 +1,4 @@
-/* Tests the parsing of HAProxy's answers. tests/packaging/test_proxy_units.py has real ones. */
+/* Tests the parsing of HAProxy's answers. tests/machines/test_proxy_units.py has real ones. */
 #include "support.h"
 
 #include "haproxy_answers.h"

@@ -8,10 +8,11 @@ from walkthrough import Site
 
 SERVICE = "service -deploy=/srv/web/release web http://127.0.0.1:8000/"
 KEYRING = "/var/lib/serf/keyring.json"
-FILES = f"""sudo find /etc/serf /etc/systemd/system /var/lib/serf-* {KEYRING} ! -type d -printf '%p %u:%g %m %l ' \\
-    -exec cksum {{}} ';' 2>/dev/null | sort"""
+# Some of these paths may be missing.
+FILES = f"""(sudo find /etc/serf /etc/systemd/system /var/lib/serf-* {KEYRING} ! -type d -printf '%p %u:%g %m %l ' \\
+    -exec cksum {{}} ';' 2>/dev/null || true) | sort"""
 UNITS = "systemctl list-units --state=active,activating --plain --no-legend 'serf*' | awk '{print $1}'"
-STARTS = "sudo journalctl --sync; sudo journalctl --output=cat _PID=1 | grep -E '^(Start|Stop|Reload).*serf'"
+STARTS = "sudo journalctl --sync; sudo journalctl --output=cat _PID=1 | awk '/^(Start|Stop|Reload).*serf/'"
 
 
 def fresh_site(machines):

@@ -237,7 +237,7 @@ def test_a_running_proxy_takes_a_cdns_list_and_the_manuals_edited_template_and_s
         wait_status(lb, 1, "cannot connect to web-1")
         lb.must("curl -i http://10.0.0.1/ | grep -i x-edited")
         assert "Removed /etc/serf/proxy-web.tmpl" in set_up(lb)
-        lb.must("! curl -i http://10.0.0.1/ | grep -i x-edited")
+        lb.must("curl -fi http://10.0.0.1/ >answer; ! grep -i x-edited answer")
 
 
 def test_a_proxy_without_instances_is_reported_and_can_drop_an_option(lb):

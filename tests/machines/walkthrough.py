@@ -4,9 +4,11 @@ The last machines that a passage names in bold run each code block, and a block 
 whose path ends the sentence before it."""
 
 import contextlib
+import csv
 import re
+import socket
 
-from agents import REPOSITORY, wait_until
+from agents import REPOSITORY, TIMEOUT_S, wait_until
 from steady_requests import HttpClient, SteadyRequests
 
 ADDRESSES = {"lb-1": "10.0.0.1", "web-1": "10.0.0.2", "web-2": "10.0.0.3"}
@@ -18,6 +20,17 @@ EXAMPLES = "/usr/share/doc/cserf/examples/release-scripts"
 def passage(page, heading):
     """Returns the text from a heading of any level up to the next one."""
     return re.search(rf"(?ms)^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", (REPOSITORY / "docs" / page).read_text("utf-8"))[1]
+
+
+def running_servers(machine, service="web"):
+    """Asks the running HAProxy for the servers that are not backups, and returns {ADDRESS:PORT: status}. Raises OSError."""
+    with socket.socket(socket.AF_UNIX) as stats:
+        stats.settimeout(TIMEOUT_S)
+        stats.connect(f"/proc/{machine.init}/root/run/serf-proxy/{service}/stats.sock")
+        stats.sendall(b"show stat\n")
+        with stats.makefile(encoding="utf-8") as answer:
+            return {row["addr"]: row["status"] for row in csv.DictReader(answer)
+                    if row["# pxname"] == service and row["addr"] and row["bck"] == "0"}
 
 
 class Site:
@@ -63,9 +76,12 @@ class Site:
 
     def wait_serving(self, *names):
         def serving():
-            config = self.lb.run("cat /var/lib/serf-proxy/web.cfg").stdout
-            servers = [web.name for web in self.webs if re.search(rf"(?m)^ +server .*{web.address}:8000(?!.*backup)", config)]
-            return servers == list(names) and self.lb.run(f"curl -f http://{self.lb.address}/").returncode == 0, config
+            try:
+                running = running_servers(self.lb)
+            except OSError as error:
+                return False, error
+            servers = [web.name for web in self.webs if f"{web.address}:8000" in running]
+            return servers == list(names) and self.lb.run(f"curl -f http://{self.lb.address}/").returncode == 0, running
         wait_until(serving, f"HAProxy has the servers {names}")
 
     def wait_healthy(self):
