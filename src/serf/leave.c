@@ -24,6 +24,20 @@ static uint64_t stage_timeout(const struct serf *serf, uint64_t wanted, uint32_t
     return wanted < limit ? wanted : limit;
 }
 
+/* Returns how long to wait for the gossip about an intent that has also been sent directly, or
+ * UINT64_MAX if only the end of that gossip counts as success. */
+static uint64_t sufficient_wait(const struct serf *serf)
+{
+    return serf_uses(serf, SERF_MECHANISM_DIRECT_LEAVE) ? swim_broadcast_time(serf->swim)
+                                                        : UINT64_MAX;
+}
+
+/* Call when the command's timer has fired. */
+static bool intent_timed_out(const struct serf *serf, const struct command *command)
+{
+    return command->message && sufficient_wait(serf) == UINT64_MAX;
+}
+
 /* Gossips a leave intent and makes the command wait for that broadcast. Returns false if the intent
  * could not be queued.
  *
@@ -43,6 +57,8 @@ static bool broadcast_intent(struct serf *serf, struct command *command,
         return false;
     command->message = intern_retain(message);
     uint64_t timeout = serf->config.broadcast_timeout;
+    if (sufficient_wait(serf) < timeout)
+        timeout = sufficient_wait(serf);
     if (command->kind == COMMAND_LEAVE)
         timeout = stage_timeout(serf, timeout, LEAVE_PARTS_BROADCAST);
     timer_set(&serf->core.timers, &command->timer, serf->core.now + timeout);
@@ -163,7 +179,7 @@ void leave_timer(struct serf *serf, struct command *command)
     assert(command == serf->commands.leave);
     assert(serf->state == SERF_LEAVING);
     if (command->leave_stage == LEAVE_INTENT) {
-        if (command->message)
+        if (intent_timed_out(serf, command))
             serf_log(serf, LOG_LEVEL_WARN, "serf: timeout while waiting for graceful leave");
         announce_departure(serf, command);
         return;
@@ -273,6 +289,6 @@ uint32_t force_leave_start(struct serf *serf, struct span name, bool prune)
 void force_leave_timer(struct serf *serf, struct command *command)
 {
     assert(command->kind == COMMAND_FORCE_LEAVE);
-    bool sent = command->message == NULL;
+    bool sent = !intent_timed_out(serf, command);
     command_end(serf, command, sent, sent ? NULL : "timed out broadcasting node removal");
 }

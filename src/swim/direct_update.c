@@ -14,11 +14,15 @@ static uint32_t tokens_for(uint32_t peers)
                                                               : peers;
 }
 
-/* Takes `datagrams` tokens from the bucket. Returns false, and takes none, if it has fewer. */
-static bool take_tokens(struct direct_update *update, uint64_t now, uint32_t datagrams)
+/* Pays for one change. Returns false, and takes no tokens, if that would overdraw the bucket by
+ * more than `overdraft`. */
+static bool take_tokens(struct swim *swim, uint32_t overdraft)
 {
+    struct direct_update *update = &swim->direct_update;
+    uint64_t now = swim->core->now;
+    uint32_t datagrams = tokens_for(core_other_live_count(swim->core));
     uint64_t full_at = (update->full_at > now ? update->full_at : now) + datagrams * datagram_cost;
-    if (full_at > now + DIRECT_RECIPIENTS_MAX * datagram_cost)
+    if (full_at > now + (DIRECT_RECIPIENTS_MAX + overdraft) * datagram_cost)
         return false;
     update->full_at = full_at;
     return true;
@@ -35,11 +39,19 @@ void direct_update_send(struct swim *swim)
 {
     if (!swim_rule_enabled(swim, SWIM_RULE_DIRECT_UPDATE))
         return;
-    if (take_tokens(&swim->direct_update, swim->core->now,
-                    tokens_for(core_other_live_count(swim->core))))
+    if (take_tokens(swim, 0))
         send_alive(swim);
     else
         swim->direct_update.is_held_back = true;
+}
+
+bool direct_update_send_overdue(struct swim *swim)
+{
+    if (!swim_rule_enabled(swim, SWIM_RULE_DIRECT_UPDATE))
+        return false;
+    if (swim->direct_update.is_held_back && take_tokens(swim, DIRECT_UPDATE_OVERDRAFT))
+        send_alive(swim);
+    return !swim->direct_update.is_held_back;
 }
 
 void direct_update_flush(struct swim *swim)

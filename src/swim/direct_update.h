@@ -14,6 +14,11 @@
  * at least this many, so that a small cluster gets ten changes at once and then one per second. */
 enum { DIRECT_UPDATE_DATAGRAMS_PER_S = 100 };
 
+/* The datagrams that changes can borrow from the bucket while their gossip is overdue. In the
+ * largest cluster, the bucket pays for one change, and this for eight more. That covers the drain,
+ * the restart and the new version of a deploy. */
+enum { DIRECT_UPDATE_OVERDRAFT = 8192 };
+
 struct direct_update {
     uint64_t full_at;  /* when the bucket will be full again */
     bool is_held_back; /* the current metadata has only been gossiped */
@@ -22,6 +27,10 @@ struct direct_update {
 /* Sends the local member's alive message to up to DIRECT_RECIPIENTS_MAX live members, or to none if
  * the bucket cannot pay for all of them. */
 void direct_update_send(struct swim *swim);
+
+/* Call when the gossip about the current metadata is overdue. Sends a change that the bucket has
+ * held back, if the overdraft allows it. Returns false if the change still depends on gossip. */
+bool direct_update_send_overdue(struct swim *swim);
 
 /* Sends a change that the bucket has held back. Call it before a leave, which can overtake gossip:
  * nothing corrects the metadata of a member that has left. */

@@ -40,6 +40,7 @@ struct gossip {
     struct timer timer;  /* armed only while there may be something to send */
     uint64_t last_round; /* the next round is at least one interval after this time */
     struct timer waits[GOSSIP_WAITS];
+    uint64_t wait_deadlines[GOSSIP_WAITS];
 };
 
 /* gossip_init sets up the queues. gossip_start follows once the local member exists. */
@@ -75,6 +76,11 @@ uint32_t gossip_queue_depth(const struct swim *swim);
 /* Starts waiting for a broadcast that is queued with `notify`. */
 void gossip_wait_begin(struct swim *swim, enum gossip_wait wait, uint64_t timeout);
 bool gossip_wait_is_pending(const struct swim *swim, enum gossip_wait wait);
+
+/* Handles the timer of a wait, whose broadcast is overdue (see swim_broadcast_time). The wait
+ * succeeds if the message was `sent_directly`, and otherwise continues until its timeout. The
+ * broadcast stays queued in either case. */
+void gossip_wait_on_timer(struct swim *swim, enum gossip_wait wait, bool sent_directly);
 
 /* gossip_wait_end reports the end of the wait to the Serf layer. gossip_wait_cancel does not. */
 void gossip_wait_end(struct swim *swim, enum gossip_wait wait, bool timed_out);

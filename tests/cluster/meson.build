@@ -11,6 +11,7 @@ foreach name : [
     'test_event_guarantee',
     'test_event_receipts',
     'test_failed_members',
+    'test_gossip_backlog',
     'test_gossip_pace',
     'test_identical_events',
     'test_join_policy',

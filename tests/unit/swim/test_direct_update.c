@@ -110,3 +110,19 @@ TEST(leave_sends_the_metadata_first_only_if_the_limit_has_held_it_back)
         swim_node_free(node);
     }
 }
+
+TEST(overdue_changes_overdraw_the_bucket_only_up_to_a_limit)
+{
+    struct swim_node *node = silent_node(2000);
+    assert_int_equal(update(node, 0), 1024);
+    for (int number = 1; number <= 9; number++) {
+        assert_int_equal(update(node, number), 0);
+        assert_int_equal(direct_update_send_overdue(node->swim), number <= 8);
+        assert_int_equal(direct_update_send_overdue(node->swim), number <= 8);
+        swim_node_drain(node);
+        assert_int_equal(swim_node_count_sent(node, MESSAGE_ALIVE, 1), number <= 8 ? 1024 : 0);
+    }
+    swim_node_run(node, S(11));
+    assert_true(direct_update_send_overdue(node->swim));
+    swim_node_free(node);
+}
