@@ -12,6 +12,10 @@
 /* This file exists while serf-deploy@NAME.service runs the service's release script. */
 #define SCRIPT_MARKER_FORMAT "/run/serf-deploy/%s/running"
 
+/* The unit of `serf setup service -catch-up`, and the file that exists while a service has one. */
+#define CATCH_UP_UNIT_FORMAT    "serf-catch-up@%s"
+#define CATCH_UP_OPTIONS_FORMAT "/etc/serf/catch-up-%s.conf"
+
 /* A member publishes the version of its instance, and each deploy that runs on it, in tags:
  *
  *     serf:version:web=v1

@@ -9,6 +9,7 @@ import pytest
 from agents import REPOSITORY
 from machine import SERVER_TAR, USER, booted
 from manual import code_block
+from previous import COMMIT
 from walkthrough import ADDRESSES, Site, no_request_fails, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
@@ -28,7 +29,7 @@ def deploy(site, version):
 
 def test_no_request_fails_through_an_upgrade_and_a_rollback(tmp_path_factory, private_network):
     old_package = next(REPOSITORY.glob("build/released-packages/cserf_*.deb"), None)
-    old_page = subprocess.run(["git", "show", "884c1b2:docs/production.md"], cwd=REPOSITORY, capture_output=True, text=True,
+    old_page = subprocess.run(["git", "show", f"{COMMIT}:docs/production.md"], cwd=REPOSITORY, capture_output=True, text=True,
                               check=False).stdout
     if not old_package or not old_page:
         pytest.skip("the packages of the last release are missing: tools/build-released packages")
@@ -49,11 +50,11 @@ def test_no_request_fails_through_an_upgrade_and_a_rollback(tmp_path_factory, pr
             for machine, command in ((site.lb, "cluster"), (site.webs[0], "join")):
                 assert "Nothing has changed" in machine.must(f"sudo serf setup {command}", site.token)
             assert "version v2 on 2 instances" in site.lb.must("sudo serf status")
-            site.follow(passage("upgrading.md", "From 0.9.0 or earlier"))
+            site.follow(passage("upgrading.md", "From 0.10.0 or earlier"))
             deploy(site, "v1")
 
         with no_request_fails():
-            site.follow(passage("upgrading.md", "Roll back to 0.9.0"))
+            site.follow(passage("production.md", "Declare the service"))  # without -catch-up
             install(site, ".", machines)
             site.wait_healthy()
             assert "version v1 on 2 instances" in site.lb.must("sudo serf status")

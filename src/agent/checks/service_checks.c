@@ -19,7 +19,9 @@
 #include "socket_address.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { TEXT_SIZE_MAX = 2048 };
 
@@ -272,6 +274,18 @@ static struct network_check *start_address_run(struct check *check, struct buffe
     return network_check_start(check->checks->config.loop, &spec, on_address_result, check, error);
 }
 
+static void explain_outdated(const char *service, struct buffer *reason)
+{
+    char options[sizeof CATCH_UP_OPTIONS_FORMAT + SERVICE_NAME_SIZE_MAX];
+    snprintf(options, sizeof options, CATCH_UP_OPTIONS_FORMAT, service);
+    buffer_printf(reason,
+                  "the instance is outdated, because it missed a deploy; run `" CATCH_UP_COMMAND
+                  " %s`",
+                  service);
+    if (access(options, F_OK) == 0)
+        buffer_printf(reason, ", or see `journalctl -u " CATCH_UP_UNIT_FORMAT "`", service);
+}
+
 static void run_release_check(struct check *check)
 {
     const struct checks_config *config = &check->checks->config;
@@ -282,10 +296,8 @@ static void run_release_check(struct check *check)
         loop_timer_set(&check->timer, loop_now() + UNKNOWN_RETRY_NS);
         return;
     }
-    buffer_printf(&reason,
-                  "the instance is outdated, because it missed a deploy; run `" CATCH_UP_COMMAND
-                  " %s`",
-                  service);
+    if (state != RELEASE_CURRENT)
+        explain_outdated(service, &reason);
     check->run_began = loop_now();
     on_result(check, &(struct check_result){.passed = state == RELEASE_CURRENT,
                                             .reason = buffer_text(&reason)});

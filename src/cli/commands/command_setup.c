@@ -45,6 +45,8 @@ static const char help[] =
     "                            Host. Can be repeated.\n"
     "  -deploy=FILE              For service, the release script. serf deploy runs it\n"
     "                            as root, with the version as its argument.\n"
+    "  -catch-up                 With -strict and -deploy, install the current\n"
+    "                            release after setup and at every boot.\n"
     "  -drain=30s                With -deploy, the longest wait for requests in\n"
     "                            flight before the script runs. At least 5s.\n"
     "  -timeout=3m               With -deploy, the time limit of the script.\n"
@@ -74,12 +76,13 @@ static const struct subcommand {
     {"cluster", "bind", "", 0, setup_cluster},
     {"join", "bind seeds", ", which asks for the token from \"serf setup token\"", 0, setup_join},
     {"token", "", "", 0, setup_token},
-    {"service", "deploy drain header port remove strict timeout wait", " NAME CHECK", 2,
+    {"service", "catch-up deploy drain header port remove strict timeout wait", " NAME CHECK", 2,
      setup_service},
     {"proxy", "cert listen print remove sticky tcp template trust", " NAME", 1, setup_proxy},
     {"handle-deploy", "drain wait", " NAME", 1, deploy_handle},
     {"request-deploy", "", " NAME VERSION", 2, deploy_request},
     {"serve-deploy", "deploy timeout", " NAME", 1, deploy_serve},
+    {"run-catch-up", "timeout", " NAME", 1, catch_up_unit_run},
     {"check-proxy", "listen", " NAME", 1, proxy_check},
     {"prepare-proxy", "cert listen sticky tcp template trust", " NAME", 1, proxy_prepare},
     {"reload-proxy", "", " NAME", 1, proxy_reload},
@@ -108,6 +111,7 @@ static bool parse(const struct subcommand *subcommand, int argc, char **argv,
     struct setup_options *options = &parsed->options;
     struct flag flags[] = {
         {"bind", FLAG_STRING, &options->bind, NULL},
+        {"catch-up", FLAG_BOOL, &options->catch_up, NULL},
         {"cert", FLAG_STRING, &options->proxy.certificate, NULL},
         {"deploy", FLAG_STRING, &options->script, NULL},
         {"drain", FLAG_DURATION, &options->drain, &parsed->has_limits},
@@ -198,6 +202,10 @@ static bool validate(const struct subcommand *subcommand, struct arguments *pars
         return buffer_refuse(error, "-drain must be at least 5s, which proxies need to follow it");
     if (subcommand->run == setup_service && parsed->has_limits && !options->script)
         return buffer_refuse(error, "-drain, -timeout and -wait require -deploy");
+    if (options->catch_up && (!options->strict || !options->script))
+        return buffer_refuse(error,
+                             "-catch-up requires -strict, which keeps visitors away from the "
+                             "old release, and -deploy, which installs the current one");
     if (!proxy_spec_check(&options->proxy, error))
         return false;
     if (options->print && options->remove)

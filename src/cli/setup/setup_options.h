@@ -19,7 +19,7 @@ struct setup_options {
     const char *script; /* an absolute path that needs no quoting */
     int64_t port;
     struct text_list headers; /* of the check, as they were typed */
-    bool strict;
+    bool strict, catch_up;
     int64_t drain, timeout, wait; /* nanoseconds; these three have defaults */
     struct proxy_spec proxy;
     bool remove;
@@ -40,6 +40,7 @@ setup_subcommand setup_proxy;                /* setup_proxy.c */
  * and check-proxy, so later releases must keep them. */
 setup_subcommand deploy_handle;                           /* deploy_handler.c */
 setup_subcommand deploy_request, deploy_serve;            /* deploy_socket.c */
+setup_subcommand catch_up_unit_run;                       /* catch_up_unit.c */
 setup_subcommand proxy_check;                             /* proxy_health.c */
 setup_subcommand proxy_prepare, proxy_reload, proxy_sync; /* proxy_units.c */
 

@@ -1,11 +1,13 @@
 /* `serf setup service`: declares a service, and with -deploy makes it deployable. */
 #include "address_text.h"
+#include "catch_up_unit.h"
 #include "declared_service.h"
 #include "duration.h"
 #include "local_services.h"
 #include "loop.h"
 #include "proxy_ports.h"
 #include "release_script.h"
+#include "release_version.h"
 #include "service_definition.h"
 #include "service_instance.h"
 
@@ -69,6 +71,12 @@ static void report_service(struct setup *setup, struct buffer *problem)
         warn_about_listener(setup, place);
     if (problem->size == 0)
         warn_about_redirects(setup);
+    if (setup->options->catch_up)
+        buffer_printf(
+            out,
+            "It installs the current release by itself; \"sudo journalctl -u " CATCH_UP_UNIT_FORMAT
+            "\" shows the progress.\n",
+            name);
     if (setup->options->script)
         buffer_printf(out, "To deploy it, run \"sudo serf deploy %s VERSION\" on any member.\n",
                       name);
@@ -132,6 +140,10 @@ static bool add_service(struct setup *setup)
         return false;
     if (!plan_deploys(setup, options))
         return false;
+    if (!catch_up_unit_plan(setup, options->catch_up))
+        return false;
+    if (!options->catch_up && !catch_up_unit_disable(setup))
+        return false;
     if (!change_apply(&setup->change))
         return false;
     if (!update_deploy_socket(setup, options))
@@ -139,13 +151,19 @@ static bool add_service(struct setup *setup)
     if (!declared_service_load(setup, SERVICE_FILE(options->name), options->name, &problem))
         return false;
     report_service(setup, &problem);
-    return true;
+    if (!options->catch_up)
+        return true;
+    return catch_up_unit_start(setup);
 }
 
 static bool remove_service(struct setup *setup)
 {
     const char *name = setup->options->name;
     if (!plan_no_deploys(setup, name))
+        return false;
+    if (!catch_up_unit_plan(setup, false))
+        return false;
+    if (!catch_up_unit_disable(setup))
         return false;
     if (!declared_service_remove(setup, SERVICE_FILE(name), name))
         return false;

@@ -1,0 +1,91 @@
+/* Sets up the unit that catches up at boot, and is its command (see catch_up_unit.h). */
+#include "catch_up_unit.h"
+
+#include "command.h"
+#include "declared_service.h"
+#include "duration.h"
+#include "release_version.h"
+#include "rollout_flags.h"
+
+#define UNIT(name) FORMATTED(CATCH_UP_UNIT_FORMAT ".service", name)
+
+/* What a turn needs besides the drain, the script and the recovery, such as flushing the disks. */
+#define TURN_MARGIN_NS (30 * NANOSECONDS_PER_S)
+
+/* --- setup --- */
+
+static uint64_t at_most_the_longest_turn(uint64_t duration)
+{
+    return duration < ROLLING_TIMEOUT_MAX_NS ? duration : ROLLING_TIMEOUT_MAX_NS;
+}
+
+/* No operator is there to raise the deploy's -timeout for a slow script. */
+static uint64_t turn_timeout(const struct setup_options *options)
+{
+    uint64_t needed = at_most_the_longest_turn((uint64_t)options->drain) +
+                      at_most_the_longest_turn((uint64_t)options->timeout) +
+                      at_most_the_longest_turn((uint64_t)options->wait) + TURN_MARGIN_NS;
+    return needed < ROLLING_TIMEOUT_DEFAULT_NS ? ROLLING_TIMEOUT_DEFAULT_NS
+                                               : at_most_the_longest_turn(needed);
+}
+
+bool catch_up_unit_plan(struct setup *setup, bool wanted)
+{
+    const char *options =
+        FORMATTED("-timeout=%s", DURATION_TEXT((int64_t)turn_timeout(setup->options)));
+    return unit_options_plan(setup, FORMATTED(CATCH_UP_OPTIONS_FORMAT, setup->options->name),
+                             wanted ? options : NULL);
+}
+
+static bool is_between_attempts(const char *unit)
+{
+    return system_succeeds(FORMATTED(
+        "systemctl is-enabled %s && systemctl is-active %s | grep -x activating", unit, unit));
+}
+
+bool catch_up_unit_start(struct setup *setup)
+{
+    const char *unit = UNIT(setup->options->name);
+    bool has_changed = change_has_effects(&setup->change);
+    if (!has_changed && is_between_attempts(unit))
+        return true;
+    return change_start_unit(&setup->change, unit, has_changed);
+}
+
+bool catch_up_unit_disable(struct setup *setup)
+{
+    const char *unit = UNIT(setup->options->name);
+    /* Undoing the change restarts only units that were active. */
+    if (is_between_attempts(unit) &&
+        !change_run(&setup->change, NULL, FORMATTED("systemctl restart %s", unit)))
+        return false;
+    return change_disable_unit(&setup->change, unit);
+}
+
+/* --- the unit's command --- */
+
+/* The member's name need not be the host's, and changes when an image is cloned. */
+static bool append_node_option(struct buffer *option, struct buffer *error)
+{
+    const struct client_options options = {.address = AGENT_ADDRESS, .auth_key = ""};
+    SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);
+    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    if (!client || !client_read_section(client, "agent", &agent, error))
+        return false;
+    const struct span name = section_find(&agent, "name");
+    return buffer_printf(option, "-node=%.*s", SPAN_PRINT(name)) ||
+           buffer_refuse(error, "out of memory");
+}
+
+bool catch_up_unit_run(const struct setup_options *options, struct buffer *error)
+{
+    BUFFER(node, RPC_REQUEST_SIZE_MAX);
+    if (!append_node_option(&node, error))
+        return false;
+    const char *address = "-rpc-addr=" AGENT_ADDRESS;
+    const char *timeout = FORMATTED("-timeout=%s", DURATION_TEXT(options->timeout));
+    const char *words[] = {"deploy", "-catch-up",        "-no-skip",    address,
+                           timeout,  buffer_text(&node), options->name, NULL};
+    setvbuf(stdout, NULL, _IOLBF, 0); /* for the journal */
+    return command_deploy.run(sizeof words / sizeof *words - 1, (char **)words) == 0;
+}

@@ -1,0 +1,18 @@
+/* serf-catch-up@NAME.service, which `serf setup service -catch-up` enables. After setup and at each
+ * boot, it runs `serf deploy -catch-up -no-skip` for this member, and systemd repeats that until it
+ * succeeds. Failures are appended to setup->error. */
+#ifndef CLI_CATCH_UP_UNIT_H
+#define CLI_CATCH_UP_UNIT_H
+
+#include "installed_agent.h"
+
+/* Plans the unit's options, or their removal if it is not `wanted`. */
+bool catch_up_unit_plan(struct setup *setup, bool wanted);
+
+/* Enables and starts the unit, without waiting for the catch-up. This must be the last step of a
+ * change, because a release cannot be undone. */
+bool catch_up_unit_start(struct setup *setup);
+
+bool catch_up_unit_disable(struct setup *setup);
+
+#endif
