@@ -5,6 +5,10 @@
 
 #include <stdio.h>
 
+/* As long as "passing", so it always fits. It appears only beside MAINTENANCE_TAG, so a reader that
+ * does not know it also finds the service in maintenance. */
+#define CLOSING_STATE "closing"
+
 const char *health_state_name(enum health_state state)
 {
     static const char *const names[] = {[HEALTH_PASSING] = "passing",
@@ -72,14 +76,15 @@ bool service_tag_parse(struct span key, struct span value, struct service *servi
     struct span weight = take_field(&value, ":");
     if (state.size == 0 || (weight.size > 0 && !parse_u16(weight, &parsed.weight)))
         return false;
-    parsed.state = parse_state(state);
+    parsed.is_closing = span_equal_text(state, CLOSING_STATE);
+    parsed.state = parsed.is_closing ? HEALTH_MAINTENANCE : parse_state(state);
     *service = parsed;
     return true;
 }
 
 const char *service_tag_value(const struct service *service, char text[SERVICE_TAG_VALUE_SIZE])
 {
-    const char *state = health_state_name(service->state);
+    const char *state = service->is_closing ? CLOSING_STATE : health_state_name(service->state);
     if (service->weight == SERVICE_WEIGHT_DEFAULT)
         snprintf(text, SERVICE_TAG_VALUE_SIZE, "%u:%.7s", service->port, state);
     else

@@ -3,6 +3,7 @@
  *
  *     svc:web=8080:passing      the service "web" on port 8080; or "standby", "failing", "maint"
  *     svc:api=9000:failing:5    the same with a weight
+ *     svc:web-proxy=80:closing  a proxy that is drained only because its machine is shutting down
  *     serf:maint=disk swap      the whole machine is in maintenance; the value is the reason
  *     health=failing            the whole machine fails its health check
  *
@@ -78,6 +79,7 @@ struct service {
     uint16_t weight;
     enum health_state state; /* the worse of the service's own state and the machine's */
     enum fitness fitness;
+    bool is_closing; /* its state is HEALTH_MAINTENANCE, but it is meant to come back */
 };
 
 /* A member as far as health is concerned, and an iterator over its services. */

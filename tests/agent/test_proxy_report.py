@@ -9,6 +9,7 @@ import pytest
 
 from agents import OURS, next_port, wait_until
 from browser import CHROMIUM, Browser
+from previous import previous_release
 
 REPORT = "certificate 1000 /srv/old.pem\ncertificate 4102444800 /srv/<b>new.pem\n"
 EXPIRED = "web-proxy on lb serves the expired certificate /srv/old.pem"
@@ -52,3 +53,29 @@ def test_the_web_ui_shows_both_as_text(lb, tmp_path_factory):
         for text in (EXPIRED, EXPIRING):
             wait_until(lambda: (text in (seen := browser.evaluate("document.body?.innerText ?? ''")), seen),
                        f"the page shows {text}")
+
+
+def service_states(agent):
+    status = json.loads(agent.run("status", "-format=json").stdout)
+    return {service["name"]: service["state"] for service in status.get("services", [])}
+
+
+@pytest.mark.parametrize("maintenance, states", [
+    (["-disable"], {"web-proxy": "down"}), (["-enable", "-service=other"], {"web-proxy": "down"}),
+    (["-enable"], {}), (["-enable", "-service=web-proxy"], {})], ids=["none", "another service", "the machine", "the proxy"])
+def test_after_a_shutdown_only_a_real_proxy_is_down_unless_it_was_in_maintenance(cluster, lb, maintenance, states):
+    lb.reload(services={**lb.config["services"], "other-proxy": 4180})
+    peer = cluster.grow(OURS, "web-1", join=[lb])
+    lb.cli("maint", *maintenance)
+    lb.cli("maint", "-enable", "-reason=terminating")
+    drained = dict.fromkeys(["web-proxy", "other", "other-proxy"], "maintenance")
+    wait_until(lambda: ((seen := service_states(peer)) == drained, seen), "every service is drained")
+    lb.leave()
+    wait_until(lambda: ((seen := service_states(peer)) == states, seen), f"the services are {states}")
+
+
+def test_the_last_release_sees_a_proxy_that_is_shutting_down_as_drained(cluster, lb):
+    peer = cluster.grow(previous_release(), "web-1", join=[lb])
+    for flags, state in ((["-enable", "-reason=terminating"], "maintenance"), (["-disable"], "healthy")):
+        lb.cli("maint", *flags)
+        wait_until(lambda: ((seen := service_states(peer)).get("web-proxy") == state, seen), f"the proxy's state is {state}")

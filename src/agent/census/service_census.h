@@ -7,6 +7,9 @@
  * service that has been shut down completely. Those that left before an instance went into
  * maintenance were a scale-down, and never count.
  *
+ * The drain at shutdown does not excuse the last instance of a proxy, because nothing else would
+ * report that its site is down. A proxy that shut down while another was healthy was a scale-down.
+ *
  * If the operator states which services to expect, no such evidence is needed. An expected service
  * is always in the census, and its total includes the instances that are missing. Any other service
  * disappears with its last live member.
@@ -52,6 +55,7 @@ struct service_instance {
     struct span version; /* that `serf deploy` has installed, or empty */
     size_t tag_space;    /* the bytes that its member's tags have left for a missing version */
     bool outdated;       /* its member is alive, and says that it has missed a deploy */
+    bool is_closing;     /* see struct service */
     enum instance_state state;
     bool machine_in_maintenance; /* as opposed to the service alone */
     uint64_t age; /* nanoseconds since its member left, or at most since its maintenance began */

@@ -5,6 +5,7 @@
 #include "address_text.h"
 #include "array.h"
 #include "protocol_version.h"
+#include "proxy_report.h"
 #include "service_tags.h"
 #include "spec_fields.h"
 
@@ -271,6 +272,15 @@ const struct declared_service *service_catalog_find(const struct service_catalog
         if (service_name_equal(span_text(catalog->services[i].name), name))
             return &catalog->services[i];
     return NULL;
+}
+
+bool service_catalog_is_proxy(const struct service_catalog *catalog, struct span name)
+{
+    for (size_t i = 0; i < catalog->check_count; i++)
+        if (service_name_equal(span_text(catalog->checks[i].service), name) &&
+            span_starts_with(span_text(catalog->checks[i].spec.command), PROXY_CHECK_PREFIX))
+            return true;
+    return false;
 }
 
 bool service_catalog_owns_tag(const struct service_catalog *catalog, struct span key)

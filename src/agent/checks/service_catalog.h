@@ -42,6 +42,9 @@ void service_catalog_fini(struct service_catalog *catalog);
 const struct declared_service *service_catalog_find(const struct service_catalog *catalog,
                                                     struct span name);
 
+/* Returns whether this service is a proxy of `serf setup`, which its check shows. */
+bool service_catalog_is_proxy(const struct service_catalog *catalog, struct span name);
+
 /* Returns whether the agent maintains this tag for one of the services or checks. */
 bool service_catalog_owns_tag(const struct service_catalog *catalog, struct span key);
 

@@ -206,6 +206,48 @@ TEST_F(maintenance_that_is_noticed_together_with_a_leave_does_not_excuse_it, set
                      "Service db is in maintenance on b");
 }
 
+#define CLOSING_PROXY "svc:shop-proxy=80:closing serf:maint=terminating"
+
+TEST_F(the_drain_at_shutdown_does_not_excuse_the_last_proxy, set_up, tear_down)
+{
+    set('b', STATUS_ALIVE, CLOSING_PROXY);
+    set('c', STATUS_LEFT, "svc:oauth2-proxy=80:passing serf:maint=terminating");
+    expect_after(1, "b is in maintenance: terminating");
+    set('b', STATUS_LEFT, CLOSING_PROXY);
+    expect_after(1, "");
+    expect_after(30, "!Service shop-proxy has no healthy instance: b left the cluster");
+    set('b', STATUS_ALIVE, "svc:shop-proxy=80:passing");
+    expect_after(1, "");
+}
+
+TEST_F(proxies_that_shut_down_beside_a_healthy_one_were_a_scale_down, set_up, tear_down)
+{
+    set('b', STATUS_LEFT, CLOSING_PROXY);
+    set('c', STATUS_FAILED, CLOSING_PROXY);
+    set('d', STATUS_ALIVE, "svc:shop-proxy=80:passing");
+    expect_after(1, "");
+    expect_report("'state':'healthy','instances':1");
+    set('d', STATUS_LEFT, CLOSING_PROXY);
+    expect_after(1, "");
+    expect_after(30, "!Service shop-proxy has no healthy instance: d left the cluster");
+    set('d', STATUS_ALIVE, ""); /* its proxy has been removed */
+    expect_after(1, "");
+    assert_int_equal(census.service_count, 0);
+}
+
+TEST_F(a_proxy_that_has_returned_from_a_scale_down_counts_again, set_up, tear_down)
+{
+    set('b', STATUS_LEFT, CLOSING_PROXY);
+    set('c', STATUS_ALIVE, "svc:shop-proxy=80:passing");
+    expect_after(1, "");
+    set('b', STATUS_ALIVE, "svc:shop-proxy=80:passing");
+    expect_after(1, "");
+    set('b', STATUS_LEFT, CLOSING_PROXY);
+    set('c', STATUS_LEFT, CLOSING_PROXY);
+    expect_after(1, "");
+    expect_after(30, "!Service shop-proxy has no healthy instance: 2 members left the cluster");
+}
+
 TEST_F(a_check_may_fail_during_maintenance, set_up, tear_down)
 {
     const struct check_status checks[] = {
