@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from testrunner.tally import ALL, Tally, log, run
 
-NO_ARCHIVE = 3  # the exit status of a tool that cannot reach Debian's archive
+UNAVAILABLE = 3  # the exit status of a tool that cannot reach Debian's archive, or a commit in the history
 DIST_IMAGE = "registry.example/team/cserf"
 
 
@@ -22,7 +22,7 @@ def make(stage: str, command: list[str], needs: tuple[str, ...] = (), root: bool
         tally.skips.append((stage, f"not installed: {', '.join(missing)}" if missing else "building it needs root"))
         return tally
     result = run(command)
-    if result.returncode == NO_ARCHIVE:
+    if result.returncode == UNAVAILABLE:
         tally.skips.append((stage, " ".join(result.stdout.split())))
     elif result.returncode != 0:
         tally.fail(stage, stage, result.stdout)
