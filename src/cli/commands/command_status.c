@@ -34,6 +34,8 @@ static const char help[] =
     "                            for warnings or 2 for urgent problems.\n"
     "  -format=text              Output format: text or json.\n"
     "  -keys                     Also show which encryption keys the members have.\n"
+    "  -verbose                  List every finding and service of this agent\n"
+    "                            separately, instead of grouping similar ones.\n"
     "  -watch                    Show a live view of all members. Press q to "
     "quit.\n" CLIENT_OPTIONS_HELP;
 
@@ -43,14 +45,16 @@ struct status_options {
     struct client_options client;
     const char *format;
     int64_t agent_timeout;
-    bool all, check, keys, watch;
+    bool all, check, keys, verbose, watch;
 };
 
 static void print(const struct status_options *options, const struct status_report *report,
                   const struct status_keys *keys)
 {
-    const struct status_context context = {
-        .address = options->client.address, .now = (uint64_t)time(NULL), .keys = keys};
+    const struct status_context context = {.address = options->client.address,
+                                           .now = (uint64_t)time(NULL),
+                                           .keys = keys,
+                                           .verbose = options->verbose};
     BUFFER(out, STATUS_SIZE_MAX);
     struct styled_text text = {.out = &out, .color = styled_color_wanted(STDOUT_FILENO)};
     if (options->client.json_output) {
@@ -58,7 +62,7 @@ static void print(const struct status_options *options, const struct status_repo
     } else if (options->check) {
         status_write_headline(report, &text);
     } else {
-        status_write_findings(report, &text);
+        status_write_findings(report, options->verbose, &text);
         status_write_summary(report, &context, &text);
         status_write_problems(report, &context, &text);
     }
@@ -117,6 +121,7 @@ static int run(int argc, char **argv)
         {"check", FLAG_BOOL, &options.check, NULL},
         {"format", FLAG_STRING, &options.format, NULL},
         {"keys", FLAG_BOOL, &options.keys, NULL},
+        {"verbose", FLAG_BOOL, &options.verbose, NULL},
         {"watch", FLAG_BOOL, &options.watch, NULL},
     };
     if (client_options_parse(&options.client, &command_status, flags,
@@ -131,6 +136,9 @@ static int run(int argc, char **argv)
     if (options.watch && (options.all || options.check))
         return client_usage_error(&options.client, &command_status,
                                   "-watch can't be combined with -all or -check.");
+    if (options.verbose && (options.all || options.check || options.watch))
+        return client_usage_error(&options.client, &command_status,
+                                  "-verbose can't be combined with -all, -check or -watch.");
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options.client);
     if (!client)
         return options.check ? 2 : 1;

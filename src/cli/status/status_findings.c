@@ -2,10 +2,12 @@
 #include "status_findings.h"
 
 #include "plural.h"
+#include "status_groups.h"
 
 #include <time.h>
 
-enum { NAMES_SHOWN = 8, NAMES_PER_LINE = 5 }; /* per finding, and in the line of -check */
+enum { NAMES_SHOWN = 8, NAMES_PER_LINE = 5 };    /* per finding, and in the line of -check */
+enum { EXAMPLES_SHOWN = 4, SERVICES_SHOWN = 3 }; /* per group of similar findings */
 
 static bool is_urgent(const json_t *finding)
 {
@@ -122,28 +124,75 @@ void status_write_headline(const struct status_report *report, struct styled_tex
     styled_end_line(text);
 }
 
-void status_write_findings(const struct status_report *report, struct styled_text *text)
+/* Writes the first finding with each reason, so that a second cause does not hide behind the first.
+ * Appends the other findings to `rest`. */
+static void write_examples(const json_t *group, json_t *rest, struct styled_text *text)
 {
-    const json_t *finding;
+    SCOPED(json_decrefp) json_t *reasons = json_object();
+    json_t *finding;
+    size_t i;
+    json_array_foreach (group, i, finding) {
+        const char *reason = text_of(finding, "reason");
+        if (json_object_get(reasons, reason) || json_object_size(reasons) == EXAMPLES_SHOWN) {
+            json_array_append(rest, finding);
+            continue;
+        }
+        json_object_set_new(reasons, reason, json_null());
+        status_write_title(finding, text);
+    }
+}
+
+/* The checks of one service are adjacent, and it is named once. */
+static void write_rest(const json_t *rest, struct styled_text *text)
+{
+    SCOPED(json_decrefp) json_t *services = json_array();
+    const json_t *finding, *previous = NULL;
+    size_t i;
+    json_array_foreach (rest, i, finding) {
+        json_t *service = json_object_get(finding, "service");
+        if (!json_equal(service, previous))
+            json_array_append(services, service);
+        previous = service;
+    }
+    styled_printf(text, STYLE_PLAIN, "  %zu similar %s (see -verbose): ", json_array_size(rest),
+                  plural(json_array_size(rest), "finding", "findings"));
+    status_write_names(services, SERVICES_SHOWN, json_array_size(services), text);
+    styled_end_line(text);
+}
+
+static void write_group(const json_t *group, struct styled_text *text)
+{
+    const json_t *first = json_array_get(group, 0), *names = json_object_get(first, "members");
+    SCOPED(json_decrefp) json_t *rest = json_array();
+    write_examples(group, rest, text);
+    if (json_array_size(names) > 1) {
+        styled_column(text, 2);
+        status_write_names(names, NAMES_SHOWN,
+                           (size_t)json_integer_value(json_object_get(first, "count")), text);
+        styled_end_line(text);
+    }
+    if (json_array_size(rest) > 0)
+        write_rest(rest, text);
+    styled_column(text, 2);
+    styled_put(text, STYLE_PLAIN, span_text(text_of(first, "remedy")));
+    styled_end_line(text);
+}
+
+void status_write_findings(const struct status_report *report, bool verbose,
+                           struct styled_text *text)
+{
+    static const char *const shared[] = {"kind", "urgent", "members", "count", "remedy", NULL};
+    const json_t *group;
     size_t i;
     if (!report->findings)
         return;
     if ((report->counts[KIND_ALIVE] > 1 || json_array_size(report->findings) == 0) &&
         !is_urgent(json_array_get(report->findings, 0)))
         write_counts(report, text);
-    json_array_foreach (report->findings, i, finding) {
-        status_write_title(finding, text);
-        const json_t *names = json_object_get(finding, "members");
-        if (json_array_size(names) > 1) {
-            styled_column(text, 2);
-            status_write_names(names, NAMES_SHOWN,
-                               (size_t)json_integer_value(json_object_get(finding, "count")), text);
-            styled_end_line(text);
-        }
-        styled_column(text, 2);
-        styled_put(text, STYLE_PLAIN, span_text(text_of(finding, "remedy")));
-        styled_end_line(text);
-    }
+    SCOPED(json_decrefp)
+    json_t *groups = status_groups_new(report->findings, "service", verbose ? NULL : shared);
+    json_array_foreach (groups, i, group)
+        write_group(group, text);
     styled_end_line(text);
 }
 

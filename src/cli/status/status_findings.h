@@ -28,8 +28,9 @@ void status_write_culprits(const json_t *finding, size_t fewest, struct styled_t
 /* Writes one line: the most urgent finding and its members, or the member count if there is none. */
 void status_write_headline(const struct status_report *report, struct styled_text *text);
 /* Writes every finding with its members and its fix. Unless one is urgent, the member count comes
- * first. */
-void status_write_findings(const struct status_report *report, struct styled_text *text);
+ * first. Unless `verbose` is set, findings that say the same about many services share an entry. */
+void status_write_findings(const struct status_report *report, bool verbose,
+                           struct styled_text *text);
 
 /* Writes at most `shown` strings of the array `names`, and how many of `count` remain, as in "a, b
  * and 7 more". */

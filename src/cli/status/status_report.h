@@ -49,6 +49,7 @@ struct status_context {
     const char *address;            /* of the agent's RPC server */
     uint64_t now;                   /* Unix time */
     const struct status_keys *keys; /* NULL if the keys were not requested */
+    bool verbose;                   /* similar findings and services are not grouped */
 };
 
 /* Fetches a report. Returns false with the reason in `error`. Call status_report_fini in either

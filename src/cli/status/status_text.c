@@ -6,6 +6,7 @@
 #include "plural.h"
 #include "status_advisories.h"
 #include "status_findings.h"
+#include "status_services.h"
 
 #include <inttypes.h>
 
@@ -163,6 +164,13 @@ void status_write_summary(const struct status_report *report, const struct statu
 
 /* --- the problems --- */
 
+static void write_heading(const char *title, struct styled_text *text)
+{
+    styled_end_line(text);
+    styled_put(text, STYLE_TITLE, span_text(title));
+    styled_end_line(text);
+}
+
 static void write_row(const struct status_report *report, const struct rpc_member *member,
                       uint64_t now, struct styled_text *text)
 {
@@ -195,11 +203,8 @@ static void write_list(const struct status_report *report, uint64_t now, const c
         const struct rpc_member *member = &report->members.members[i];
         if (!wanted(report, member))
             continue;
-        if (count++ == 0) {
-            styled_end_line(text);
-            styled_put(text, STYLE_TITLE, span_text(title));
-            styled_end_line(text);
-        }
+        if (count++ == 0)
+            write_heading(title, text);
         if (count <= STATUS_ROWS_MAX)
             write_row(report, member, now, text);
     }
@@ -207,58 +212,6 @@ static void write_list(const struct status_report *report, uint64_t now, const c
         styled_printf(text, STYLE_PLAIN, "  and %zu more", count - STATUS_ROWS_MAX);
         styled_end_line(text);
     }
-}
-
-static void write_versions(const json_t *service, struct styled_text *text)
-{
-    const char *detail = json_string_value(json_object_get(service, "version_detail"));
-    bool is_mixed = json_is_true(json_object_get(service, "mixed_versions"));
-    const char *outdated = json_string_value(json_object_get(service, "outdated_detail"));
-    const json_t *deploy;
-    size_t i;
-    if (!detail)
-        return;
-    styled_column(text, ADDRESS_COLUMN);
-    styled_put(text, is_mixed ? STYLE_WARNING : STYLE_PLAIN,
-               span_text(is_mixed ? "mixed versions: " : "version "));
-    styled_put(text, STYLE_PLAIN, span_text(detail));
-    styled_end_line(text);
-    if (outdated) {
-        styled_column(text, ADDRESS_COLUMN);
-        styled_put(text, STYLE_WARNING, span_text("outdated: "));
-        styled_put(text, STYLE_PLAIN, span_text(outdated));
-        styled_end_line(text);
-    }
-    json_array_foreach (json_object_get(service, "deploys"), i, deploy) {
-        styled_column(text, ADDRESS_COLUMN);
-        styled_printf(text, STYLE_PLAIN, "deploying %s, started on %s",
-                      text_or_empty(json_string_value(json_object_get(deploy, "version"))),
-                      text_or_empty(json_string_value(json_object_get(deploy, "member"))));
-        styled_end_line(text);
-    }
-}
-
-static void write_service(const json_t *service, struct styled_text *text)
-{
-    struct span state = span_text(json_string_value(json_object_get(service, "state")));
-    struct span detail = span_text(json_string_value(json_object_get(service, "detail")));
-    json_int_t healthy = json_integer_value(json_object_get(service, "healthy"));
-    json_int_t instances = json_integer_value(json_object_get(service, "instances"));
-    enum text_style style = span_equal_text(state, "healthy") ? STYLE_GOOD
-                            : span_equal_text(state, "down")  ? STYLE_BAD
-                                                              : STYLE_WARNING;
-    styled_column(text, 2);
-    styled_put(text, STYLE_PLAIN, span_text(json_string_value(json_object_get(service, "name"))));
-    styled_column(text, ADDRESS_COLUMN);
-    if (instances > 0)
-        styled_printf(text, style, "%lld of %lld healthy", (long long)healthy,
-                      (long long)instances);
-    styled_put(text, STYLE_PLAIN, span_text(healthy > 0 ? ": " : ""));
-    status_write_names(json_object_get(service, "members"), SIZE_MAX, (size_t)healthy, text);
-    styled_put(text, STYLE_PLAIN, span_text(instances > 0 && detail.size > 0 ? "; " : ""));
-    styled_put(text, instances > 0 ? STYLE_PLAIN : style, detail);
-    styled_end_line(text);
-    write_versions(service, text);
 }
 
 static void write_listener(const json_t *listener, struct styled_text *text)
@@ -293,11 +246,8 @@ static void write_section(const char *title, const json_t *items,
 {
     const json_t *item;
     size_t i;
-    if (json_array_size(items) == 0)
-        return;
-    styled_end_line(text);
-    styled_put(text, STYLE_TITLE, span_text(title));
-    styled_end_line(text);
+    if (json_array_size(items) > 0)
+        write_heading(title, text);
     json_array_foreach (items, i, item)
         write_item(item, text);
 }
@@ -310,11 +260,8 @@ struct steps {
 static void write_step(void *context, const char *step)
 {
     struct steps *steps = context;
-    if (!steps->has_heading) {
-        styled_end_line(steps->text);
-        styled_put(steps->text, STYLE_TITLE, span_text("Next steps"));
-        styled_end_line(steps->text);
-    }
+    if (!steps->has_heading)
+        write_heading("Next steps", steps->text);
     steps->has_heading = true;
     styled_printf(steps->text, STYLE_PLAIN, "  %s", step);
     styled_end_line(steps->text);
@@ -324,7 +271,9 @@ void status_write_problems(const struct status_report *report, const struct stat
                            struct styled_text *text)
 {
     struct steps steps = {.text = text};
-    write_section("Services", report->services, write_service, text);
+    if (json_array_size(report->services) > 0)
+        write_heading("Services", text);
+    status_write_services(report->services, context->verbose, text);
     write_section("Misplaced listeners", report->misplaced_listeners, write_listener, text);
     write_section("Jobs", report->jobs, write_job, text);
     write_list(report, context->now, "Failed members", status_has_failed, text);

@@ -2,6 +2,7 @@
 #include "status_findings.h"
 
 #include "status_fixture.h"
+#include "support.h"
 
 TEST(findings_are_listed_with_their_members_and_fixes)
 {
@@ -16,7 +17,7 @@ TEST(findings_are_listed_with_their_members_and_fixes)
     struct styled_text text = {.out = &out};
     fill(&report);
     report.findings = json_loads(findings, 0, NULL);
-    status_write_findings(&report, &text);
+    status_write_findings(&report, false, &text);
     assert_string_equal(buffer_text(&out), "rack=b: all 9 members failed\n"
                                            "  a, b and 7 more\n"
                                            "  Look at the rack.\n"
@@ -35,4 +36,43 @@ TEST(headline_uses_the_singular_for_one_member)
     struct styled_text text = {.out = &out};
     status_write_headline(&report, &text);
     assert_string_equal(buffer_text(&out), "1 member is alive\n");
+}
+
+static void add_failing_check(json_t *findings, const char *service, const char *reason,
+                              bool urgent)
+{
+    json_array_append_new(findings,
+                          json_pack("{s:s s:b s:s++ s:s s:s s:s}", "kind", "check-failing",
+                                    "urgent", urgent, "what", service, ": ", reason, "service",
+                                    service, "reason", reason, "remedy", "Fix it."));
+}
+
+static const char *listing(json_t *findings, bool verbose, struct buffer *out)
+{
+    buffer_reset(out);
+    status_write_findings(&(struct status_report){.findings = findings}, verbose,
+                          &(struct styled_text){.out = out});
+    return buffer_text(out);
+}
+
+TEST(four_similar_findings_share_an_entry_that_hides_no_reason_and_nothing_urgent)
+{
+    SCOPED(json_decrefp) json_t *findings = json_array();
+    BUFFER(out, 4096);
+    add_failing_check(findings, "a", "refused", false);
+    add_failing_check(findings, "b", "refused", false);
+    add_failing_check(findings, "c", "refused", false);
+    const char *separate = "a: refused\n  Fix it.\nb: refused\n  Fix it.\nc: refused\n  Fix it.\n";
+    assert_starts_with(listing(findings, false, &out), separate);
+    add_failing_check(findings, "d", "timeout", false);
+    add_failing_check(findings, "e", "refused", true);
+    assert_string_equal(listing(findings, false, &out),
+                        "a: refused\n"
+                        "d: timeout\n"
+                        "  2 similar findings (see -verbose): b, c\n"
+                        "  Fix it.\n"
+                        "e: refused\n"
+                        "  Fix it.\n"
+                        "\n");
+    assert_starts_with(listing(findings, true, &out), separate);
 }

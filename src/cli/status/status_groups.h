@@ -1,0 +1,16 @@
+/* Groups the entries of a report that say the same about different services. On a machine with twenty
+ * sites, one cause would otherwise fill several screens. */
+#ifndef CLI_STATUS_GROUPS_H
+#define CLI_STATUS_GROUPS_H
+
+#include <jansson.h>
+
+enum { STATUS_GROUP_SIZE_MIN = 4 }; /* fewer entries are easier to read one by one */
+
+/* Returns a new array of groups, which are arrays of the objects in `entries`. Those that have the
+ * field `subject` and agree in all `fields`, a list that ends with NULL, form a group at the place of
+ * the first, if there are at least STATUS_GROUP_SIZE_MIN. Every other entry is a group of its own, as
+ * are all if `fields` is NULL. */
+json_t *status_groups_new(const json_t *entries, const char *subject, const char *const *fields);
+
+#endif
