@@ -5,6 +5,8 @@
 // as markup.
 
 const ROWS = 100, CHANGES = 60, SERVICES = 48, GROUPS = 48, GROUP_MARKS = 240;
+// Above ROW_SERVICES, a member's row counts its services. It takes SIMILAR entries to make a group.
+const ROW_SERVICES = 10, SIMILAR = 4;
 const POLL_MS = 2000, SLOW_MS = 20000, STALE_MS = 7000, TIMEOUT_MS = 10000, STRIP_MS = 3600000;
 // The states of a member, worst first. Alive members can also be "unreachable", "unhealthy" or in "maintenance".
 const ORDER = {failed: 0, unreachable: 1, unhealthy: 2, maintenance: 3, leaving: 4, alive: 5, left: 6, none: 7};
@@ -19,6 +21,8 @@ let self = "", stats = null, findings = [], services = [], jobs = [], revision =
 let certificates = [];  // of this machine's proxies, if they are near their end
 let lastResponse = 0, problem = "";  // when the findings last arrived, and why they did not since
 let status = "", terms = [], shown = ROWS, sort = "status", backwards = false, chosen = "";
+let shownServices = SERVICES;
+const expanded = new Set();  // the keys of the groups of findings that are shown in full
 
 const $ = id => document.getElementById(id);
 
@@ -37,7 +41,7 @@ const setText = (element, text) => {
   if (element.textContent !== text) element.textContent = text;
 };
 
-// Sets data attributes. A button with `filter`, `status` or `member` is handled by onClick.
+// Sets data attributes. A button with `filter`, `status`, `member` or `group` is handled by onClick.
 function data(element, values) {
   Object.assign(element.dataset, values);
   return element;
@@ -63,6 +67,11 @@ const dataTime = () => isCurrent() ? Date.now() : lastResponse;
 
 const number = value => value.toLocaleString("en");
 const plural = (count, word) => `${number(count)} ${word}${count === 1 ? "" : "s"}`;
+
+// Abbreviates commit hashes, as git does. Tooltips and a member's details have them in full.
+const abbreviate = text => text.replace(/\b([0-9a-f]{10})([0-9a-f]{30}|[0-9a-f]{54})\b/g, "$1\u2026");
+const titled = (element, title) => Object.assign(element, {title: clean(title)});
+const brief = (className, text) => titled(make("span", className, abbreviate(text)), text);
 
 // --- members ---
 
@@ -240,6 +249,20 @@ const serviceText = ({state}) => state === "alive" ? "passing" : STATE_TEXTS[sta
 // Only `health` is known to be a problem. Another check may select a role, and fail by design.
 const tagClass = (tag, value) => value !== "failing" ? "tag" : /^health$/i.test(tag) ? "tag failing bad" : "tag failing";
 
+function serviceChips({services}) {
+  const chip = ({state}, name) => make("span", "service", mark(state, name + (STATE_TEXTS[state] ? " " + STATE_TEXTS[state] : "")));
+  const each = list => list.map(service => chip(service, service.name));
+  if (services.length <= ROW_SERVICES) return each(services);
+  return [...groupBy(services, ({state}) => state).values()]
+    .flatMap(list => list.length < SIMILAR ? each(list) : [chip(list[0], plural(list.length, "service"))]);
+}
+
+// The cards of the services show the versions too, so a row leaves out its own if they are many.
+function rowTags(member) {
+  const all = plainTags(member), rest = all.filter(([tag]) => !/^serf:(version|stamp):/.test(tag));
+  return all.length - rest.length > SIMILAR ? rest : all;
+}
+
 function fillRow(row, member) {
   const [state, name, address, rtt, since, failures, tags] = row.cells;
   const flaps = member.failures > 0;
@@ -253,10 +276,9 @@ function fillRow(row, member) {
   setText(failures, flaps ? number(member.failures) : "");
   failures.title = flaps ? `${plural(member.failures, "failure")} seen by this agent` : "";
   update(tags, [
-    ...member.services.map(service => make("span", "service", mark(service.state,
-      service.name + (STATE_TEXTS[service.state] ? " " + serviceText(service) : "")))),
+    ...serviceChips(member),
     ...member.jobs.map(({name, state, text}) => make("span", "service", mark(state, `${name} ${text}`))),
-    ...plainTags(member).map(([tag, value]) => make("span", tagClass(tag, value), make("i", "", tag + " "), value))]);
+    ...rowTags(member).map(([tag, value]) => make("span", tagClass(tag, value), make("i", "", tag + " "), value))]);
 }
 
 function drawList() {
@@ -369,11 +391,33 @@ function explain({members: all, count, remedy}) {
   return [...listed.length > 1 ? [make("p", "name", listed.join(", ") + more)] : [], make("p", "", ...coded(remedy))];
 }
 
+// Groups the findings that say the same about many services, by the rule of `serf status`.
+const groupKey = ({service, kind, urgent, members, count, remedy}) => service && JSON.stringify([kind, urgent, members, count, remedy]);
+
+function groupFindings(list) {
+  const groups = groupBy(list, groupKey);
+  return list.flatMap(finding => {
+    const group = groups.get(groupKey(finding));
+    return !finding.service || group.length < SIMILAR ? [[finding]] : group[0] === finding ? [group] : [];
+  });
+}
+
+// Returns a line for the first finding with each reason, and a button that shows the others.
+function groupLines(group, line) {
+  const key = groupKey(group[0]), open = expanded.has(key);
+  const examples = [...groupBy(group, ({reason}) => reason).values()].slice(0, SIMILAR).map(([first]) => first);
+  const rest = group.length - examples.length;
+  return [...(open ? group : examples).map(finding => make("p", "", line(finding))),
+          rest ? data(make("button", "link", `${open ? "Hide" : "Show"} ${plural(rest, "similar finding")}`), {group: key}) : ""];
+}
+
 function drawAdvice() {
-  const lead = leadFinding();
-  update($("advice"), findings.filter(finding => finding !== lead).map(finding => data(make("li", "",
-    mark(finding.urgent ? "failed" : "unhealthy", finding.urgent ? "Urgent" : "Warning"),
-    make("div", "", make("b", "", finding.what + when(finding)), ...explain(finding))), {level: finding.urgent ? "bad" : "warn"})));
+  const lead = leadFinding(), line = finding => make("b", "", finding.what + when(finding));
+  update($("advice"), groupFindings(findings.filter(finding => finding !== lead)).map(group => {
+    const [{urgent}] = group;
+    return data(make("li", "", mark(urgent ? "failed" : "unhealthy", urgent ? "Urgent" : "Warning"),
+      make("div", "", ...groupLines(group, line), ...explain(group[0]))), {level: urgent ? "bad" : "warn"});
+  }));
 }
 
 function drawFacts() {
@@ -396,14 +440,15 @@ function drawFacts() {
 const CARDS = {down: "failed", degraded: "unhealthy", maintenance: "maintenance", healthy: "alive"};
 
 const versionLines = ({version_detail: detail, mixed_versions: mixed, outdated_detail: outdated, deploys}) => !deploys ? [] : [
-  make("span", mixed ? "version mixed" : "version quiet", (mixed ? "Mixed versions: " : "") + detail),
+  brief(mixed ? "version mixed" : "version quiet", (mixed ? "Mixed versions: " : "") + detail),
   ...outdated ? [make("span", "version mixed outdated", `Outdated: ${outdated}`)] : [],
-  ...deploys.map(({version, member}) => make("span", "version deploying", `Deploying ${version}, started on ${member}`))];
+  ...deploys.map(({version, member}) => brief("version deploying", `Deploying ${version}, started on ${member}`))];
 
 function drawServices() {
   $("services").hidden = services.length === 0;
-  setText($("services-note"), services.length > SERVICES ? `${SERVICES} of ${number(services.length)}, the least healthy first` : "");
-  update($("service-list"), services.slice(0, SERVICES).map(({name, state, instances, healthy, detail, ...release}) =>
+  setText($("services-note"), services.length > shownServices ? `${SERVICES} of ${number(services.length)}, the least healthy first` : "");
+  $("all-services").hidden = services.length <= shownServices;
+  update($("service-list"), services.slice(0, shownServices).map(({name, state, instances, healthy, detail, ...release}) =>
     data(filterButton(`svc:${name}=*`, "card", mark(CARDS[state], make("b", "name", name)),
       make("span", "", instances ? `${number(healthy)} of ${number(instances)} healthy` : detail),
       make("span", "quiet", instances ? detail : ""), ...versionLines(release)), {card: CARDS[state]})));
@@ -445,13 +490,13 @@ function recentChanges() {
 
 function describe({event, names, detail, text}) {
   if (event.startsWith("finding-")) return [make("span", "", VERBS[event] + (text ?? detail))];
-  if (event === "rollout") return [make("span", "", "rollout "), make("b", "name", names[0]), make("span", "", " " + detail)];
+  if (event === "rollout") return [make("span", "", "rollout "), make("b", "name", names[0]), brief("", " " + detail)];
   if (event === "user" || event === "query")
     return [make("span", "", event === "user" ? "event " : "query "), make("b", "name", names[0])];
   const more = names.length > 3 ? names.length - 2 : 0;
   const list = names.slice(0, more ? 2 : 3).flatMap((name, i) => [i ? ", " : "", make("b", "name", name)]);
   const verb = event === "member-reap" && names.length > 1 ? "were removed" : VERBS[event] || event;
-  return [...list, make("span", "", `${more ? ` and ${number(more)} more` : ""} ${text ?? verb + (detail ? ": " + detail : "")}`)];
+  return [...list, brief("", `${more ? ` and ${number(more)} more` : ""} ${text ?? verb + (detail ? ": " + detail : "")}`)];
 }
 
 function drawChanges() {
@@ -552,8 +597,8 @@ function drawDetails(member) {
   // agent sees healthy members as failed.
   const removable = member.status === "failed" && /^\w[\w.-]*$/.test(chosen) && isCurrent() && !findings.some(({kind}) => kind === "cut-off");
   update($("details-advice"), [
-    ...findings.filter(finding => finding.members.includes(chosen)).map(finding =>
-      make("p", "", mark(finding.urgent ? "failed" : "unhealthy", finding.what))),
+    ...groupFindings(findings.filter(finding => finding.members.includes(chosen))).flatMap(group =>
+      groupLines(group, finding => mark(finding.urgent ? "failed" : "unhealthy", finding.what))),
     ...removable ? [make("p", "", "To remove it permanently: ", make("code", "", `serf force-leave -prune ${chosen}`))] : []]);
 }
 
@@ -992,12 +1037,17 @@ function clearFilter() {
   search();
 }
 
-// Handles every element that filters the table or opens a member. A second click ends the filter.
+// Handles every element that filters the table, or opens a member or a group of findings. A second click
+// ends the filter.
 function onClick(event) {
-  const target = event.target.closest("[data-filter], [data-status], [data-member]");
+  const target = event.target.closest("[data-filter], [data-status], [data-member], [data-group]");
   if (!target) return;
-  const {filter, status: wanted, member} = target.dataset, isOn = target.getAttribute("aria-pressed") === "true";
+  const {filter, status: wanted, member, group} = target.dataset, isOn = target.getAttribute("aria-pressed") === "true";
   if (member !== undefined) return reveal(member);
+  if (group) {
+    if (!expanded.delete(group)) expanded.add(group);
+    return draw();
+  }
   if (filter) $("filter").value = isOn ? "" : filter;
   else status = isOn ? "" : wanted;
   const isOutside = !$("list").contains(target);
@@ -1040,6 +1090,10 @@ $("clear").onclick = () => {
 };
 $("view").onchange = () => {
   chosenView = $("view").value;
+  draw();
+};
+$("all-services").onclick = () => {
+  shownServices = Infinity;
   draw();
 };
 $("more").onclick = () => {
