@@ -1,24 +1,61 @@
-/* Compares two encoded sets of tags. They have at most 512 bytes, so a linear search will do. */
+/* Compares two encoded sets of tags. A peer can have thousands of them, so each set is sorted. */
 #include "tag_changes.h"
 
+#include "array.h"
 #include "deploy_stamp.h"
 #include "job_tags.h"
+#include "serf.h"
 #include "service_tags.h"
 
-/* Returns false if there is no such tag, which tag_find cannot tell from an empty value. */
-static bool find_value(struct span meta, struct span wanted, struct span *result)
+#include <stdlib.h>
+
+/* The tags of one set, sorted by key. Of several with the same key, the last one comes first. */
+struct tag_index {
+    struct tag *tags;
+    size_t count;
+};
+
+static int compare_tags(const void *first, const void *second)
+{
+    const struct tag *a = first, *b = second;
+    int order = span_compare(a->key, b->key);
+    return order != 0 ? order : (a->key.data < b->key.data) - (a->key.data > b->key.data);
+}
+
+/* Fills a zeroed index, which borrows from `meta`. Returns false if memory runs out. */
+static bool tag_index_init(struct tag_index *index, struct span meta)
 {
     struct tag_reader reader;
-    struct span key, value;
-    bool found = false;
     if (meta.size == 0 || !tag_reader_open(&reader, meta))
+        return true;
+    for (struct tag tag; tag_reader_next(&reader, &tag.key, &tag.value);)
+        if (!array_append(&index->tags, &index->count, &tag, sizeof tag))
+            return false;
+    if (index->count > 0)
+        qsort(index->tags, index->count, sizeof *index->tags, compare_tags);
+    return true;
+}
+
+static void tag_index_fini(struct tag_index *index)
+{
+    free(index->tags);
+}
+
+/* Returns false if there is no such tag. */
+static bool find_value(const struct tag_index *index, struct span key, struct span *value)
+{
+    size_t low = 0, high = index->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (span_compare(index->tags[middle].key, key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (low == index->count || !span_equal(index->tags[low].key, key))
         return false;
-    while (tag_reader_next(&reader, &key, &value))
-        if (span_equal(key, wanted)) {
-            *result = value;
-            found = true;
-        }
-    return found;
+    *value = index->tags[low].value;
+    return true;
 }
 
 static void append_value(struct buffer *out, const struct span *value)
@@ -44,16 +81,20 @@ static void visit_changes(struct span before, struct span after, change_visitor 
 {
     struct tag_reader reader;
     struct span key, value, other;
+    SCOPED(tag_index_fini) struct tag_index old = {0};
+    SCOPED(tag_index_fini) struct tag_index current = {0};
+    if (!tag_index_init(&old, before) || !tag_index_init(&current, after))
+        return;
     if (after.size > 0 && tag_reader_open(&reader, after))
         while (tag_reader_next(&reader, &key, &value)) {
-            if (!find_value(before, key, &other))
+            if (!find_value(&old, key, &other))
                 visit(context, &(struct change){key, NULL, &value});
             else if (!span_equal(other, value))
                 visit(context, &(struct change){key, &other, &value});
         }
     if (before.size > 0 && tag_reader_open(&reader, before))
         while (tag_reader_next(&reader, &key, &value))
-            if (!find_value(after, key, &other))
+            if (!find_value(&current, key, &other))
                 visit(context, &(struct change){key, &value, NULL});
 }
 

@@ -5,7 +5,7 @@
 #include "check_status.h"
 #include "effect.h"
 
-/* Enough for two complete sets of 512 bytes with one-letter keys. */
+/* A longer text loses its end, which the history would not keep anyway. */
 enum { TAG_CHANGES_SIZE_MAX = 8192 };
 
 /* Fills an empty buffer with text such as "version 2.13.9 -> 2.14.0, canary (none) -> true", or with nothing if the encoded
