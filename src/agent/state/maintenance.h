@@ -17,7 +17,8 @@
 
 enum {
     MAINTENANCE_REASON_SIZE_MAX = 200,
-    MAINTENANCE_ENTRIES_MAX = 40, /* more services than fit into the tags */
+    MAINTENANCE_ENTRIES_MAX =
+        160, /* with the longest names and reasons, their file is nearly full */
 };
 
 struct maintenance_config {
