@@ -161,8 +161,8 @@ size_t advisories_write_json(const struct serf *serf, const struct local_health 
     write_misplaced_listeners(&output, local->misplaced_listeners);
     write_expiring_certificates(&output, &local->services, unix_time_of(now));
     write_awaiting_restart(&output, local->awaiting_restart);
-    write_mixed_versions(&output, census);
     write_releases(&output, local, "outdated", is_outdated);
     write_releases(&output, local, "full_tags", lacks_space);
+    write_mixed_versions(&output, census); /* last, because every member can report them */
     return output.omitted;
 }

@@ -510,7 +510,8 @@ static void write_brief_advisories(const struct diagnosis *diagnosis, bool has_f
 }
 
 /* The kinds are always complete. The details get the space that remains. */
-static void write_problems(struct diagnosis *diagnosis, struct json_writer *json)
+static void write_problems(struct diagnosis *diagnosis, struct span service,
+                           struct json_writer *json)
 {
     const struct diagnosis_config *config = &diagnosis->config;
     const struct findings *findings = diagnosis_find(diagnosis);
@@ -519,7 +520,7 @@ static void write_problems(struct diagnosis *diagnosis, struct json_writer *json
     json_key(json, "findings");
     write_finding_kinds(findings, json);
     json_field_bool(json, "urgent", findings_any_urgent(findings));
-    starting_services_write(&local.services, loop_now(), status_capacity(diagnosis), json);
+    starting_services_write(&local.services, service, loop_now(), status_capacity(diagnosis), json);
     if (has_space_for(diagnosis, json, sizeof ",\"settings\":" + diagnosis->settings.size)) {
         json_key(json, "settings");
         json_write_raw(json, buffer_span(&diagnosis->settings));
@@ -534,7 +535,7 @@ static void write_problems(struct diagnosis *diagnosis, struct json_writer *json
     }
 }
 
-void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query)
+void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query, struct span service)
 {
     const struct diagnosis_config *config = &diagnosis->config;
     struct serf_stats stats;
@@ -550,7 +551,7 @@ void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query)
     json_field_uint(&json, "alive", stats.members - stats.failed - stats.left);
     json_field_uint(&json, "failed", stats.failed);
     json_field_text(&json, "key", fingerprint);
-    write_problems(diagnosis, &json);
+    write_problems(diagnosis, service, &json);
     json_end_object(&json);
     serf_respond(node_core(config->node), loop_now(), query, buffer_span(&response), IGNORED_ERROR);
 }

@@ -72,7 +72,8 @@ bool diagnosis_write_report(struct diagnosis *diagnosis, struct span name, uint6
                             struct buffer *out);
 
 /* Answers a SERF_STATUS_QUERY, which `serf status -all` sends, with what only this agent can see:
- * its version, clock, member counts, primary key fingerprint, settings and findings. */
-void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query);
+ * its version, clock, member counts, primary key fingerprint, settings and findings. The query's
+ * payload, `service`, is empty or the only service to report as starting (starting_services.h). */
+void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query, struct span service);
 
 #endif

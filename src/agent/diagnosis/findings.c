@@ -241,9 +241,11 @@ static void select_fixes(struct brief *brief, struct span reporter, bool own)
  * report them. But if all members have some, the first urgent problem must still get through. */
 enum brief_rank { OWN_URGENT, FIRST_SHARED_URGENT, OWN_WARNING, SHARED_URGENT, SHARED_WARNING };
 
-static void select_rank(struct brief *brief, const struct findings *findings, struct span reporter,
-                        enum brief_rank wanted)
+/* Selects either the first finding of each kind that has the rank, or the further ones. */
+static void select_from_rank(struct brief *brief, const struct findings *findings,
+                             struct span reporter, enum brief_rank wanted, bool first_of_kind)
 {
+    size_t seen[FINDING_KINDS] = {0};
     size_t shared_urgent = 0;
     for (size_t i = 0; i < findings->count; i++) {
         const struct finding *finding = &findings->items[i];
@@ -252,9 +254,17 @@ static void select_rank(struct brief *brief, const struct findings *findings, st
             rank = finding->urgent ? OWN_URGENT : OWN_WARNING;
         else if (finding->urgent)
             rank = shared_urgent++ == 0 ? FIRST_SHARED_URGENT : SHARED_URGENT;
-        if (rank == wanted)
+        if (rank == wanted && (seen[finding->kind]++ == 0) == first_of_kind)
             select_finding(brief, finding);
     }
+}
+
+/* Twenty failing checks must not crowd out a different problem. */
+static void select_rank(struct brief *brief, const struct findings *findings, struct span reporter,
+                        enum brief_rank wanted)
+{
+    select_from_rank(brief, findings, reporter, wanted, true);
+    select_from_rank(brief, findings, reporter, wanted, false);
 }
 
 size_t findings_write_brief_json(const struct findings *findings, struct span reporter,

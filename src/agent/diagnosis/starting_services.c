@@ -7,6 +7,9 @@
 /* The answer can overtake the update of the tags, so a first pass counts for this long. */
 #define TAG_DELAY_NS (3 * NANOSECONDS_PER_S)
 
+/* This leaves space for a finding, and holds all services whose tags fit into Serf's 512 bytes. */
+enum { NAMES_SIZE_MAX = 432 };
+
 static bool is_starting(const struct local_services *local, const char *service, uint64_t now)
 {
     bool is_new = false;
@@ -31,16 +34,21 @@ static bool is_first_of_its_service(const struct local_services *local, size_t i
     return service != NULL;
 }
 
-void starting_services_write(const struct local_services *local, uint64_t now, size_t size_max,
-                             struct json_writer *json)
+void starting_services_write(const struct local_services *local, struct span only, uint64_t now,
+                             size_t size_max, struct json_writer *json)
 {
     BUFFER(names, size_max);
     struct json_writer list = json_writer_make(&names, JSON_STYLE_COMPACT);
-    for (size_t i = 0; i < local->check_count; i++)
-        if (is_first_of_its_service(local, i) && is_starting(local, local->checks[i].service, now))
-            json_write_text(&list, local->checks[i].service);
-    if (names.size == 0 || names.failed ||
-        json->out->size + sizeof ",\"starting\":[]" + names.size >= size_max)
+    for (size_t i = 0; i < local->check_count; i++) {
+        const char *service = local->checks[i].service;
+        if (!is_first_of_its_service(local, i) || !is_starting(local, service, now) ||
+            (only.size > 0 && !service_name_equal(only, span_text(service))))
+            continue;
+        size_t size = names.size + strlen(",\"\"") + strlen(service);
+        if (size <= NAMES_SIZE_MAX && json->out->size + sizeof ",\"starting\":[]" + size < size_max)
+            json_write_text(&list, service);
+    }
+    if (names.size == 0 || names.failed)
         return;
     json_key(json, "starting");
     json_begin_array(json);

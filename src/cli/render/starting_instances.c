@@ -41,6 +41,7 @@ static bool is_starting(struct rpc_client *client, struct span member, struct sp
     msgpack_write_array(&nodes, 1);
     msgpack_write_string(&nodes, member);
     const struct rpc_query query = {.name = span_text(SERF_STATUS_QUERY),
+                                    .payload = service,
                                     .filter_nodes = buffer_span(&nodes),
                                     .timeout = ANSWER_TIMEOUT_NS};
     const struct query_observer observer = {

@@ -126,3 +126,16 @@ TEST(the_subject_and_the_reason_are_fields_in_both_forms)
     assert_contains(buffer_text(&full), "\"service\":\"db\",\"reason\":\"refused\"");
     assert_contains(buffer_text(&brief), "\"service\":\"db\",\"reason\":\"refused\"");
 }
+
+TEST(many_findings_of_one_kind_do_not_crowd_another_out_of_a_response)
+{
+    SCOPED(findings_fini) struct findings findings = {0};
+    BUFFER(out, 4096);
+    for (int i = 0; i < 20; i++)
+        findings_add(&findings, FINDING_CHECK_FAILING, false, 0, NO_MEMBERS, "check %d", i);
+    findings_add(&findings, FINDING_SLOW, false, 0, NO_MEMBERS, "not getting enough CPU time");
+    struct json_writer json = json_writer_make(&out, JSON_STYLE_COMPACT);
+    findings_write_brief_json(&findings, span_text("a"), 400, &json);
+    assert_contains(buffer_text(&out), "check 0");
+    assert_contains(buffer_text(&out), "enough CPU time");
+}
