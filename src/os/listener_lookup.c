@@ -14,8 +14,9 @@
 #include <unistd.h>
 
 /* Sends a request that has exactly one reply. Returns 0 or an errno. If the reply describes a socket,
- * its user is stored in `owner`. */
-static int ask(int descriptor, uint16_t flags, const struct inet_diag_req_v2 *body, uid_t *owner)
+ * that is stored in `found`. */
+static int ask(int descriptor, uint16_t flags, const struct inet_diag_req_v2 *body,
+               struct inet_diag_msg *found)
 {
     const struct {
         struct nlmsghdr header;
@@ -33,7 +34,7 @@ static int ask(int descriptor, uint16_t flags, const struct inet_diag_req_v2 *bo
     if (send(descriptor, &request, sizeof request, 0) < 0 ||
         recv(descriptor, &reply, sizeof reply, 0) < 0)
         return errno;
-    *owner = reply.socket.idiag_uid;
+    *found = reply.socket;
     return reply.header.nlmsg_type == SOCK_DIAG_BY_FAMILY ? 0 : -reply.error;
 }
 
@@ -46,7 +47,7 @@ int listener_lookup_open(int *descriptor)
      * that selects no state tells the two apart. */
     const struct inet_diag_req_v2 nothing = {.sdiag_family = AF_INET,
                                              .sdiag_protocol = IPPROTO_TCP};
-    int error = ask(opened, NLM_F_REQUEST | NLM_F_DUMP, &nothing, &(uid_t){0});
+    int error = ask(opened, NLM_F_REQUEST | NLM_F_DUMP, &nothing, &(struct inet_diag_msg){0});
     if (error == 0)
         *descriptor = opened;
     else
@@ -54,7 +55,8 @@ int listener_lookup_open(int *descriptor)
     return error == ENOENT ? EPROTONOSUPPORT : error;
 }
 
-static int look_up(int descriptor, const struct endpoint *address, bool *listening, uid_t *owner)
+static int look_up(int descriptor, const struct endpoint *address, bool *listening,
+                   struct inet_diag_msg *found)
 {
     assert(address->address_size > 0);
     /* No connection has a remote port of 0, so only a listener can match. */
@@ -64,7 +66,7 @@ static int look_up(int descriptor, const struct endpoint *address, bool *listeni
         .id = {.idiag_sport = htons(address->port),
                .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}};
     memcpy(request.id.idiag_src, address->address, address->address_size);
-    int error = ask(descriptor, NLM_F_REQUEST, &request, owner);
+    int error = ask(descriptor, NLM_F_REQUEST, &request, found);
     bool lacks_ipv6 = error == EINVAL && request.sdiag_family == AF_INET6;
     *listening = error == 0;
     return error == ENOENT || lacks_ipv6 ? 0 : error;
@@ -72,16 +74,34 @@ static int look_up(int descriptor, const struct endpoint *address, bool *listeni
 
 int listener_lookup(int descriptor, const struct endpoint *address, bool *listening)
 {
-    return look_up(descriptor, address, listening, &(uid_t){0});
+    return look_up(descriptor, address, listening, &(struct inet_diag_msg){0});
 }
 
-bool listener_lookup_owner(const struct endpoint *address, uid_t *owner)
+static bool look_up_once(const struct endpoint *address, struct inet_diag_msg *found)
 {
     int descriptor = -1;
     bool listening = false;
     if (listener_lookup_open(&descriptor) != 0)
         return false;
-    look_up(descriptor, address, &listening, owner);
+    look_up(descriptor, address, &listening, found);
     close(descriptor);
     return listening;
+}
+
+bool listener_lookup_owner(const struct endpoint *address, uid_t *owner)
+{
+    struct inet_diag_msg found = {0};
+    if (!look_up_once(address, &found))
+        return false;
+    *owner = found.idiag_uid;
+    return true;
+}
+
+uint64_t listener_lookup_id(const struct endpoint *address)
+{
+    struct inet_diag_msg found = {0};
+    /* For a listener, these two fields are the length of the accept queue and its limit. */
+    if (!look_up_once(address, &found) || found.idiag_rqueue > found.idiag_wqueue)
+        return 0;
+    return (uint64_t)found.id.idiag_cookie[1] << 32 | found.id.idiag_cookie[0];
 }

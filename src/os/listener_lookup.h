@@ -22,6 +22,10 @@ int listener_lookup(int descriptor, const struct endpoint *address, bool *listen
  * fails. */
 bool listener_lookup_owner(const struct endpoint *address, uid_t *owner);
 
+/* Returns a number that identifies that listener's socket until the next boot. Returns 0 if there is
+ * no listener, if its accept queue is full, or if the lookup fails. */
+uint64_t listener_lookup_id(const struct endpoint *address);
+
 /* Returns whether a result of these functions means that trying again is useless, unlike success or a
  * shortage of descriptors or memory. */
 static inline bool listener_lookup_is_refusal(int error)

@@ -1,11 +1,15 @@
 """A strict service is healthy only if a client can use it. test_outdated.py covers the instances that missed a deploy."""
 
+import select
+import socket
 import subprocess
 
 import pytest
 
 from agents import OURS, next_host, next_port, run, wait_until
+from namespace import require_nft
 from release_fleet import QUICK, serve
+from web_machines import firewall
 
 PUBLISHED = "10.0.7.1"
 
@@ -62,6 +66,67 @@ def test_a_strict_service_with_a_port_fails_until_its_published_address_accepts_
     wait_states(agent, web="failing", unchecked="failing", worker="passing")
     serve(cluster, PUBLISHED, web["port"], lambda: "v1")
     wait_states(agent, web="passing")
+
+
+class Database:
+    """A strict service whose check is a command. MariaDB blocks a machine that keeps connecting without a handshake."""
+
+    def __init__(self, cluster):
+        self.cluster, self.port, self.runs = cluster, next_port(), cluster.directory / "runs"
+        self.runs.touch()
+        self.settings = {"port": self.port, "strict": True,
+                         "check": {"command": f"echo >>{self.runs}", "interval": "100ms", "timeout": "2s"}}
+
+    def listen(self, host):
+        return self.cluster.cleanup.enter_context(socket.create_server((host, self.port), reuse_port=True))
+
+    def connections_after_five_checks(self, listener):
+        before, count = self.runs.stat().st_size, 0
+        wait_until(lambda: self.runs.stat().st_size >= before + 5, "the check has run five times")
+        while select.select([listener], [], [], 0)[0]:
+            listener.accept()[0].close()
+            count += 1
+        return count
+
+
+@pytest.mark.parametrize("host", [PUBLISHED, "0.0.0.0"])
+def test_the_published_address_gets_one_connection_for_each_listener(cluster, host):
+    db = Database(cluster)
+    first = db.listen(host)
+    agent = start(cluster, db=db.settings)
+    assert db.connections_after_five_checks(first) == 1
+    agent.reload(tags={"role": "primary"})
+    agent.cli("maint", "-service=db", "-delay=0", "-run=true")
+    assert db.connections_after_five_checks(first) == 0
+    wait_states(agent, db="passing")
+    second = db.listen(host)
+    first.close()
+    assert db.connections_after_five_checks(second) == 1
+    second.close()
+    db.listen("127.0.0.1")
+    wait_states(agent, db="failing")
+
+
+def test_a_listener_that_stops_accepting_connections_fails_once_its_queue_is_full(cluster):
+    db = Database(cluster)
+    listener = db.listen(PUBLISHED)
+    agent = start(cluster, db=db.settings)
+    wait_states(agent, db="passing")
+    listener.listen(0)  # The agent's first connection now fills the queue.
+    wait_states(agent, db="failing")
+    listener.listen(10)
+    wait_states(agent, db="passing")
+
+
+def test_a_listener_behind_a_firewall_fails_until_a_connection_succeeds(cluster):
+    require_nft()
+    db = Database(cluster)
+    listener = db.listen(PUBLISHED)
+    with firewall("database", f"tcp dport {db.port} reject with tcp reset"):
+        agent = start(cluster, db=db.settings)
+        assert db.connections_after_five_checks(listener) == 0
+        assert agent.members()["a"]["tags"]["svc:db"] == f"{db.port}:failing"
+    wait_states(agent, db="passing")
 
 
 def test_a_service_that_is_down_is_not_told_to_listen_elsewhere(cluster):

@@ -1,4 +1,5 @@
 checks_sources = files(
+  'address_proof.c',
   'check_result.c',
   'check_spec.c',
   'check_trial.c',

@@ -10,6 +10,7 @@
  * configured with. */
 #include "service_checks.h"
 
+#include "address_proof.h"
 #include "check_trial.h"
 #include "command_check.h"
 #include "deploy_stamp.h"
@@ -54,6 +55,7 @@ struct check {
     bool failed_early_run;  /* the last run failed, and did not count toward the threshold */
     struct buffer title, reason, output;
     struct proxy_report proxy;
+    struct address_proof address_proof;
 };
 
 struct checks {
@@ -253,14 +255,23 @@ static struct endpoint published_address(const struct check *check)
     return address;
 }
 
+static bool is_address_proven(struct check *check)
+{
+    const struct checks_config *config = &check->checks->config;
+    return address_proof_renew(&check->address_proof, published_address(check),
+                               config->addresses(config->context).bound);
+}
+
 static void on_address_result(void *context, const struct check_result *result)
 {
-    const struct endpoint address = published_address(context);
+    struct check *check = context;
+    const struct endpoint address = published_address(check);
+    check->address_proof.has_connected = result->passed;
     BUFFER(reason, TEXT_SIZE_MAX);
     buffer_printf(&reason,
                   "%s; make the service listen on %s or on all addresses, not only on loopback",
                   result->reason, ENDPOINT_TEXT(&address));
-    on_result(context,
+    on_result(check,
               &(struct check_result){.passed = result->passed, .reason = buffer_text(&reason)});
 }
 
@@ -339,6 +350,10 @@ static void start_run(void *context)
         return;
     }
     check->run_began = loop_now();
+    if (check->spec->role == CHECK_PUBLISHED_ADDRESS && is_address_proven(check)) {
+        on_result(check, &(struct check_result){.passed = true, .reason = ""});
+        return;
+    }
     if (check->spec->kind == CHECK_COMMAND)
         check->command_run =
             command_check_start(checks->commands, check->spec, on_result, check, &error);
