@@ -56,6 +56,14 @@ bool deploy_is_complete(const struct deploy_reach *reach);
  * because an earlier release may have been withdrawn. */
 uint64_t last_complete_stamp(const struct stamped_instance *instances, size_t count);
 
+/* --- the versions file --- */
+
+/* The agent saves its stamps under the path of its snapshot or tags file, with this suffix. The file
+ * is a JSON object of strings, in which each key is a service's name, or ends with a colon and that
+ * name. `serf setup` reads it too. */
+#define VERSIONS_FILE_SUFFIX ".versions"
+#define STAMP_KEY_PREFIX     "stamp:"
+
 /* --- the tags --- */
 
 struct stamp_tag {

@@ -12,6 +12,7 @@ struct deployed_release {
     /* The version of the deploy with that stamp if it is complete, and otherwise empty. Like the
      * stamp, it outlasts a failed script. */
     char complete_version[RELEASE_VERSION_SIZE_MAX + 1];
+    uint64_t removal; /* 0 while the service is declared; a later removal has a higher number */
 
     /* These are not saved. */
     bool outdated;

@@ -1,9 +1,11 @@
 /* Keeps the deployed versions. Their file has the format of the tags file:
  *
- *     {"web": "v2", "stamp:web": "1798714116000", "complete:web": "v2"}
+ *     {"web": "v2", "stamp:web": "1798714116000", "complete:web": "v2",
+ *      "stamp:api": "1798713000000", "removed:api": "1"}
  *
- * An agent of 0.9.0 drops the last two, as it does any service that is not declared. That is right,
- * because it would go on to install releases without updating them. */
+ * An agent of 0.9.0 drops every key with a prefix, as it does any service that is not declared. That
+ * is right, because it would go on to install releases without updating them. One of 0.10.0 ignores
+ * "removed:", and drops the stamps of services that are still not declared. */
 #include "deployed_versions.h"
 
 #include "array.h"
@@ -18,8 +20,8 @@
 /* A slow disk delays the turn of a deploy by at most this long. */
 #define SAVE_TIMEOUT_NS (5 * NANOSECONDS_PER_S)
 
-#define STAMP_KEY_PREFIX    "stamp:"
 #define COMPLETE_KEY_PREFIX "complete:"
+#define REMOVED_KEY_PREFIX  "removed:"
 
 static const struct state_file_messages messages = {
     .name = "versions",
@@ -34,8 +36,8 @@ static const struct state_file_messages messages = {
 
 static struct deployed_release *find(const struct deployed_versions *versions, struct span service)
 {
-    for (size_t i = 0; i < versions->count; i++)
-        if (span_equal_text(service, versions->releases[i].service))
+    for (size_t i = 0; i < versions->total; i++)
+        if (service_name_equal(service, span_text(versions->releases[i].service)))
             return &versions->releases[i];
     return NULL;
 }
@@ -49,10 +51,23 @@ struct deployed_release deployed_versions_get(const struct deployed_versions *ve
     return found ? *found : empty;
 }
 
-static int by_service(const void *left, const void *right)
+static int compare_releases(const void *left, const void *right)
 {
     const struct deployed_release *a = left, *b = right;
-    return strcmp(a->service, b->service);
+    if (a->removal == b->removal)
+        return strcmp(a->service, b->service);
+    if (a->removal == 0 || b->removal == 0)
+        return a->removal == 0 ? -1 : 1;
+    return a->removal > b->removal ? -1 : 1;
+}
+
+static void sort(struct deployed_versions *versions)
+{
+    if (versions->total > 0)
+        qsort(versions->releases, versions->total, sizeof *versions->releases, compare_releases);
+    versions->count = 0;
+    while (versions->count < versions->total && versions->releases[versions->count].removal == 0)
+        versions->count++;
 }
 
 static void save(struct deployed_versions *versions, node_done *done, void *context)
@@ -71,8 +86,9 @@ void deployed_versions_set(struct deployed_versions *versions,
     struct deployed_release *found = find(versions, span_text(release->service));
     if (found)
         *found = *release;
-    else if (array_append(&versions->releases, &versions->count, release, sizeof *release))
-        qsort(versions->releases, versions->count, sizeof *release, by_service);
+    else
+        array_append(&versions->releases, &versions->total, release, sizeof *release);
+    sort(versions);
     bool differs = strcmp(before.version, release->version) != 0 ||
                    before.stamp != release->stamp ||
                    strcmp(before.complete_version, release->complete_version) != 0;
@@ -82,25 +98,68 @@ void deployed_versions_set(struct deployed_versions *versions,
         done(context, true, 0, SPAN_EMPTY);
 }
 
-static bool declares(const struct text_map *tags, struct span service)
+/* Returns the service's name as its tag spells it, or an empty span if there is no such tag. */
+static struct span declared_name(const struct text_map *tags, struct span service)
 {
-    struct span name;
-    for (size_t i = 0; i < tags->count; i++)
+    struct span name, found = SPAN_EMPTY;
+    for (size_t i = 0; i < tags->count && !span_equal(found, service); i++)
         if (span_cut_start(span_text(tags->pairs[i].key), SERVICE_TAG_PREFIX, &name) &&
-            span_equal(name, service))
-            return true;
-    return false;
+            service_name_equal(name, service))
+            found = name;
+    return found;
+}
+
+/* Returns whether the release has changed. `removal` is the number for a new removal. */
+static bool follow_declaration(struct deployed_release *release, const struct text_map *tags,
+                               uint64_t removal)
+{
+    struct span name = declared_name(tags, span_text(release->service));
+    if (name.size > 0) {
+        if (release->removal == 0 && span_equal_text(name, release->service))
+            return false;
+        memcpy(release->service, name.data, name.size);
+        release->removal = 0;
+    } else {
+        /* A script may finish after its service was removed. */
+        if (release->removal != 0 && !*release->version)
+            return false;
+        release->removal = removal;
+    }
+    *release->version = '\0';
+    release->outdated = false;
+    return true;
+}
+
+static void forget_excess(struct deployed_versions *versions)
+{
+    while (versions->total - versions->count > REMOVED_SERVICES_MAX) {
+        versions->total--;
+        agent_log_printf(versions->log, LOG_LEVEL_INFO,
+                         "agent: Forgetting the last deploy of service %s, because more than %d "
+                         "services have been removed",
+                         versions->releases[versions->total].service, REMOVED_SERVICES_MAX);
+    }
 }
 
 void deployed_versions_prune(struct deployed_versions *versions, const struct text_map *tags)
 {
+    uint64_t last_removal =
+        versions->count < versions->total ? versions->releases[versions->count].removal : 0;
+    bool changed = false;
     size_t kept = 0;
-    for (size_t i = 0; i < versions->count; i++)
-        if (declares(tags, span_text(versions->releases[i].service)))
-            versions->releases[kept++] = versions->releases[i];
-    if (versions->file && kept < versions->count)
+    for (size_t i = 0; i < versions->total; i++) {
+        struct deployed_release release = versions->releases[i];
+        changed |= follow_declaration(&release, tags, last_removal + 1);
+        if (release.removal == 0 || release.stamp != 0)
+            versions->releases[kept++] = release;
+    }
+    versions->total = kept;
+    if (!changed)
+        return;
+    sort(versions);
+    forget_excess(versions);
+    if (versions->file)
         save(versions, NULL, NULL);
-    versions->count = kept;
 }
 
 /* --- the file --- */
@@ -113,17 +172,23 @@ static bool add_entry(struct text_map *entries, const char *prefix, const char *
                        text_map_set(entries, buffer_span(&key), span_text(value)));
 }
 
+static bool add_number(struct text_map *entries, const char *prefix, const char *service,
+                       uint64_t number)
+{
+    char text[STAMP_TAG_VALUE_SIZE];
+    snprintf(text, sizeof text, "%llu", (unsigned long long)number);
+    return number == 0 || add_entry(entries, prefix, service, text);
+}
+
 static bool write_contents(void *context, struct buffer *out)
 {
     const struct deployed_versions *versions = context;
     SCOPED(text_map_fini) struct text_map entries = {0};
-    for (size_t i = 0; i < versions->count; i++) {
+    for (size_t i = 0; i < versions->total; i++) {
         const struct deployed_release *release = &versions->releases[i];
-        char stamp[STAMP_TAG_VALUE_SIZE] = "";
-        if (release->stamp != 0)
-            stamp_tag_value(&(struct stamp_tag){.stamp = release->stamp}, stamp);
         if (!add_entry(&entries, "", release->service, release->version) ||
-            !add_entry(&entries, STAMP_KEY_PREFIX, release->service, stamp) ||
+            !add_number(&entries, STAMP_KEY_PREFIX, release->service, release->stamp) ||
+            !add_number(&entries, REMOVED_KEY_PREFIX, release->service, release->removal) ||
             !add_entry(&entries, COMPLETE_KEY_PREFIX, release->service, release->complete_version))
             return false;
     }
@@ -135,13 +200,16 @@ static void load_entry(struct deployed_versions *versions, struct span key, cons
 {
     bool is_stamp = span_starts_with(key, STAMP_KEY_PREFIX);
     bool is_mark = span_starts_with(key, COMPLETE_KEY_PREFIX);
-    if (is_stamp || is_mark)
+    bool is_removal = span_starts_with(key, REMOVED_KEY_PREFIX);
+    if (is_stamp || is_mark || is_removal)
         take_field(&key, ":");
     if (!service_name_is_valid(key))
         return;
     struct deployed_release release = deployed_versions_get(versions, key);
     if (is_stamp)
         release.stamp = stamp_tag_parse(span_text(value)).stamp;
+    else if (is_removal)
+        release.removal = stamp_tag_parse(span_text(value)).stamp; /* a number in the same range */
     else
         release_version_copy(is_mark ? release.complete_version : release.version,
                              span_text(value));
@@ -175,7 +243,8 @@ bool deployed_versions_init(struct deployed_versions *versions, struct loop *loo
                             struct agent_log *log, const struct agent_config *settings)
 {
     BUFFER(error, STATE_FILE_SIZE_MAX);
-    if (!state_file_choose_path(settings, ".versions", &versions->path))
+    versions->log = log;
+    if (!state_file_choose_path(settings, VERSIONS_FILE_SUFFIX, &versions->path))
         return false;
     if (!versions->path || settings->check_only)
         return true;

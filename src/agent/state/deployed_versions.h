@@ -9,9 +9,16 @@
 #include "deployed_release.h"
 #include "state_file.h"
 
+/* Removed services whose stamps are kept. Beyond this, the one that was removed first is forgotten. */
+enum { REMOVED_SERVICES_MAX = 64 };
+
 struct deployed_versions {
-    struct deployed_release *releases; /* owned; sorted by service */
-    size_t count;
+    /* Owned. The declared services come first, sorted by name, and then the removed ones, starting
+     * with the latest removal. */
+    struct deployed_release *releases;
+    size_t count; /* of the declared services */
+    size_t total;
+    struct agent_log *log;
     char *path;              /* owned; NULL if the versions last only until the agent exits */
     struct state_file *file; /* NULL without a path, and with -check-config */
 };
@@ -33,8 +40,9 @@ struct deployed_release deployed_versions_get(const struct deployed_versions *ve
 void deployed_versions_set(struct deployed_versions *versions,
                            const struct deployed_release *release, node_done *done, void *context);
 
-/* Forgets the versions of services that `tags` does not declare. Anything may be installed while a
- * service is gone, so it comes back without a version. */
+/* Takes from `tags` which services are declared. Anything may be installed while a service is gone,
+ * so it comes back without a version. It keeps its stamp and its mark, because being removed is not
+ * the same as missing a deploy. */
 void deployed_versions_prune(struct deployed_versions *versions, const struct text_map *tags);
 
 #endif
