@@ -2,6 +2,7 @@
 deploy good and bad releases. Each test leaves the site healthy."""
 
 import contextlib
+import shlex
 import ssl
 
 import pytest
@@ -14,6 +15,7 @@ from walkthrough import ADDRESSES, Site, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
+PASSWORD = "p$HOME&(it's)\\ \"#!`id`"
 STOPPED_AT_ONE = "Failed: web-1\nUntouched: web-2\n"
 NEW_COLUMN = "echo '    note = models.TextField(null=True)' >>shop/models.py; sed -i s/Orders:/Noted:/ shop/urls.py"
 
@@ -28,6 +30,11 @@ EOF"""
 
 
 class Shop(Site):
+    def type(self, machine, session):
+        """Without a terminal, createuser reads the password and its confirmation from standard input."""
+        answers = f"printf '%s\\n' {shlex.join([PASSWORD] * 2)} | setsid --wait "
+        super().type(machine, session.replace("sudo -iu postgres createuser", answers + "sudo -iu postgres createuser"))
+
     def publish(self, version, *changes):
         for web in self.webs:
             web.must("\n".join([f"set -e; cp -r /usr/share/doc/cserf/examples/django {version}; cd {version}", *changes,
@@ -64,7 +71,7 @@ def shop(tmp_path_factory, private_network):
     with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
         shop = Shop(machines)
         for text in (passage("production.md", "Form an encrypted cluster"), *sections("application.md").values()):
-            shop.follow(text)
+            shop.follow(text.replace("change-me", PASSWORD))
         shop.wait_healthy()
         yield shop
 
