@@ -319,8 +319,8 @@ def test_the_manuals_settings_for_tls_reach_an_instance_whose_handshakes_are_slo
     site.stack.callback(server.shutdown)
     site.agent.cli("tags", f"-set=svc:web={PORT}:passing")
 
-    advice = re.search(r"Reach the instances over TLS.*", proxies.read("docs/haproxy.md"))[0]
-    timeout, retries, closing, no_reuse, reuse, tls = re.findall("`(.*?)`", advice)[:6]
+    advice = re.search(r"Reach the instances over TLS[^#]*", proxies.read("docs/haproxy.md"))[0]
+    tls, _, no_sni, timeout, retries, closing, no_reuse, reuse = re.findall("`(.*?)`", advice)
     site.start_proxies()
     for proxy in site.proxies.values():
         text = proxy.template.read_text("utf-8")
@@ -329,7 +329,7 @@ def test_the_manuals_settings_for_tls_reach_an_instance_whose_handshakes_are_slo
             assert old in text
             text = text.replace(old, new)
         if subprocess.run([proxy.executable, "-cc", "version_atleast(3.3)"], check=False).returncode == 0:
-            text = text.replace(" ca-file ", f" {re.search('also add `(.*?)`', advice)[1]} ca-file ")
+            text = text.replace(" ca-file ", f" {no_sni} ca-file ")
         proxy.template.write_text(text, "utf-8")
         proxy.restart_renderer()
         wait_until(lambda: "ca-file" in proxy.config.read_text("utf-8") and proxy.is_loaded(), "the new template is in effect")
