@@ -7,10 +7,23 @@
 #define WIRE_TURN_MESSAGE_H
 
 #include "msgpack.h"
+#include "time_units.h"
 
 #define SERF_PING_QUERY "_serf_ping"
 
 enum { TURN_REQUEST_SIZE_MAX = 1024, TURN_REASON_SIZE_MAX = 255, TURN_RIVAL_SIZE_MAX = 128 };
+
+/* How long after its last poll a rollout counts as running. It polls at least once a second. */
+#define TURN_BUSY_NS (3 * NANOSECONDS_PER_S)
+
+/* This bit is set in the ID and the rank of every rollout but a catch-up. Agents report both numbers
+ * as they are, so a catch-up can be recognized through an agent of any release. */
+#define TURN_TAKES_OVER UINT64_C(1)
+
+static inline bool turn_is_of_catch_up(uint64_t id_or_rank)
+{
+    return id_or_rank != 0 && !(id_or_rank & TURN_TAKES_OVER);
+}
 
 struct turn_request {
     struct span service;
@@ -69,6 +82,11 @@ struct turn_report {
     bool saves_stamps;
     bool saving; /* a version or a stamp is still being written to the disk */
     bool outdated;
+
+    /* From here on, an agent before 0.11.0 reports nothing. */
+    bool machine_drained; /* as for a shutdown, and not by the handler of a turn */
+    bool primary;         /* it has discovery_only checks, and passes them */
+    bool queued; /* the last turn waits for other handlers, and starts only after another poll */
 };
 
 /* Returns the report without the texts that it borrows, so that it can be kept. */
