@@ -103,6 +103,20 @@ def test_only_trusted_proxies_name_the_visitor_also_on_a_shared_connection_and_a
     site.wait_log(f"\n{VISITOR}:")
 
 
+def test_a_long_list_takes_few_acl_lines_and_loses_no_subnet(site):
+    """HAProxy tries the lines one by one, several times for each request."""
+    longest = [f"2001:db8:{n:x}:1111:2222:3333:4444:5555/128" for n in range(0x1000, 0x1000 + 824)]
+    subnets = [*longest, *CDN.split(), "127.0.0.1/32"]
+    start(site, 1, "-trust=" + ",".join(subnets))
+    for proxy in site.proxies.values():
+        lines = re.findall(r"acl trusted .* -m ip (.*)", proxy.config.read_text("utf-8"))
+        assert len(lines) < 40 and " ".join(lines).split() == subnets
+        hops = [subnets[n].partition("/")[0] for n in (0, 49, 50, 823, 824, -2)]
+        connection = site.connect(proxy)
+        connection.source_address = ("127.0.0.1", 0)
+        check_forwarded(connection, "GET", ["203.0.113.6", VISITOR, *hops], "https", VISITOR, "https")
+
+
 @pytest.mark.slow
 def test_an_idle_connection_outlasts_the_usual_limit_only_with_trust(site):
     site.recipes += proxies.shipped("-trust=127.0.0.1")

@@ -154,18 +154,29 @@ static void write_addresses(const struct endpoint *listen, char text[FORMATTED_S
         format_into(text, "0.0.0.0:%u", listen->port);
 }
 
+/* HAProxy searches the subnets of one ACL line in a tree, but tries the lines one after another. It
+ * allows 64 words in a line. */
+static void group_subnets(struct buffer *subnets)
+{
+    enum { SUBNETS_PER_LINE = 50 };
+    for (size_t i = 0, count = 0; i < subnets->size; i++)
+        if (subnets->data[i] == ',' && ++count % SUBNETS_PER_LINE != 0)
+            subnets->data[i] = ' ';
+}
+
 static void write_shipped(const struct proxy_spec *spec, struct buffer *out)
 {
     char addresses[FORMATTED_SIZE];
     BUFFER(subnets, PROXY_TRUST_SIZE_MAX);
     write_addresses(&spec->listen, addresses);
     proxy_spec_write_trust(spec, &subnets);
+    group_subnets(&subnets);
     const struct placeholder placeholders[] = {
         {"@service@", spec->service},
         {"@address@", addresses},
         {"@host@", spec->listen.address_size > 0 ? ADDRESS_TEXT(&spec->listen) : "any"},
         {"@port@", FORMATTED("%u", spec->listen.port)},
-        {"@subnet@", buffer_text(&subnets)},
+        {"@subnets@", buffer_text(&subnets)},
         {"@certificate@", spec->certificate}, /* last, because a path can contain @ */
         {0}};
     fill_in(haproxy_cfg_in,
