@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <time.h>
 
+enum { TYPE_SERVER = 2 }; /* in the column "type" of `show stat` */
+
 struct span haproxy_field(struct span answer, const char *name)
 {
     for (struct span line; take_line(&answer, &line);)
@@ -76,7 +78,6 @@ static enum server_state state_of(struct span header, struct span row, uint64_t 
 
 bool haproxy_next_server(struct span header, struct span *rows, struct haproxy_server *server)
 {
-    enum { TYPE_SERVER = 2 };
     for (struct span row; take_line(rows, &row);) {
         if (number_named(header, row, "type") != TYPE_SERVER ||
             number_named(header, row, "bck") > 0 ||
@@ -88,5 +89,26 @@ bool haproxy_next_server(struct span header, struct span *rows, struct haproxy_s
         server->state = state_of(header, row, server->failures);
         return true;
     }
+    return false;
+}
+
+/* The row of a server that has responded has a count in one of the columns hrsp_1xx to hrsp_other. */
+static bool has_responded(struct span header, struct span row)
+{
+    while (header.size > 0) {
+        struct span cell = take_cell(&row);
+        if (span_starts_with(take_cell(&header), "hrsp_") && span_trim(cell, "0").size > 0)
+            return true;
+    }
+    return false;
+}
+
+bool haproxy_relay_is_unreachable(struct span header, struct span rows)
+{
+    for (struct span row; take_line(&rows, &row);)
+        if (span_ends_with(cell_named(header, row, "# pxname"), ".relay") &&
+            number_named(header, row, "type") == TYPE_SERVER &&
+            number_named(header, row, "econ") > 0 && !has_responded(header, row))
+            return true;
     return false;
 }

@@ -14,6 +14,7 @@
 #include "running_haproxy.h"
 #include "service_instance.h"
 #include "sockets.h"
+#include "template_mistakes.h"
 
 #include <errno.h>
 #include <time.h>
@@ -46,6 +47,8 @@ static bool check_configuration(const struct proxy_spec *spec, struct span templ
                              strerror(errno));
     if (!member_template_render_empty(template, &rendered, error))
         return buffer_introduce(error, 0, "invalid template: ");
+    if (spec->own_template && !template_check_mistakes(template, error))
+        return buffer_introduce(error, 0, "cannot use the template %s: ", spec->own_template);
     if (system_capture("haproxy -c -f /dev/stdin", buffer_span(&rendered), &output))
         return true;
     buffer_append_text(error, "HAProxy rejects the configuration");
@@ -304,6 +307,11 @@ static bool add_proxy(struct setup *setup)
     if (!declared_service_load(setup, PROXY_SERVICE_FILE(name), SERVICE_NAME(name), &problem))
         return false;
     report_proxy(setup, &report);
+    if (!template_follows_discovery(buffer_span(&template)))
+        buffer_append_text(
+            &setup->report,
+            "Warning: the template has no {{each}} block, so HAProxy follows neither "
+            "drains nor new instances.\n");
     if (problem.size > 0)
         buffer_printf(&setup->report, "Warning: the agent does not list the proxy as healthy: %s\n",
                       buffer_text(&problem));

@@ -53,3 +53,16 @@ TEST(a_certificates_dates_are_in_utc)
     assert_false(haproxy_time(haproxy_field(answer, "notBefore"), &seconds));
     assert_false(haproxy_time(haproxy_field(answer, "Status"), &seconds));
 }
+
+static bool relay_is_unreachable(const char *rows)
+{
+    return haproxy_relay_is_unreachable(span_text(HEADER), span_text(rows));
+}
+
+TEST(the_relay_is_unreachable_if_it_has_failures_and_no_response)
+{
+    assert_true(relay_is_unreachable("web.relay,,2,0,unix,no check,,,1,80,0,0"));
+    assert_false(relay_is_unreachable("web.relay,,2,0,unix,no check,,,1,80,0,10"));
+    assert_false(relay_is_unreachable("web.relay,,2,0,unix,no check,,,0,0,0,0"));
+    assert_false(relay_is_unreachable("web,,2,0,10.0.0.2:80,DOWN,,,1,80,0,0"));
+}
