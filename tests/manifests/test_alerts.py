@@ -307,6 +307,29 @@ def test_a_failed_member_raises_an_alert_until_it_is_replaced(tmp_path, alive, f
     check_alerts(tmp_path, inputs, ['alertname="SerfMembersFailed"'], 80, "30s")
 
 
+@pytest.mark.parametrize("rules", [RULES, PLAIN_RULES], ids=["Kubernetes", "machines"])
+@pytest.mark.parametrize("alive, failed, fires", [
+    ("9x20 8 8 9 9 5x40", "0x20 1x14 0x30", False),
+    ("9x20 9 5x40", "0x20 1x14 0x30", False),
+    ("9x20 8x7 9 5x40", "0x20 1x45", False),
+    ("9x20 8 7 8 9 8 7 6x40", "0x20 1 2x13 1 0x30", False),
+    ("9x20 8 8 5x40", "0x20 1x14 0x30", True),
+    ("9x20 7 8 5x40", "0x20 2x14 0x30", True),
+    ("9x20 8 9 5 4x40", "0x20 1x2 2x11 1x2 0x30", True),
+    ("9x20 8 9x15 8x30", "0x20 1x14 0 0 1x14 0x10", True),
+], ids=["replaced", "replaced at once", "replaced late", "both replaced", "not replaced", "one of two replaced",
+        "another fails after the scale-down", "another fails after the first is reaped"])
+def test_around_a_scale_down_only_a_member_that_was_not_replaced_raises_an_alert(tmp_path, rules, alive, failed, fires):
+    inputs = on_all_pods("serf_members", alive, status="alive") + on_all_pods("serf_members", failed, status="failed")
+    check_alerts(tmp_path, inputs, ['alertname="SerfMembersFailed"'] * fires, 60, "1h", rules)
+
+
+def test_an_agent_that_reports_a_failure_late_does_not_make_the_member_count_as_replaced(tmp_path):
+    inputs = [series("serf_members", values, pod, FAMILIES[0], status=status) for pod, minute in zip(PODS, (10, 11, 13))
+              for status, values in (("alive", f"4x{minute} 3x30"), ("failed", f"0x{minute} 1x30"))]
+    check_alerts(tmp_path, inputs, ['alertname="SerfMembersFailed"'])
+
+
 def test_gossip_from_another_cluster_raises_an_alert_if_it_goes_on(tmp_path):
     check_alerts(tmp_path, on_all_pods("serf_labels_refused_total", "0x5 2+2x40"), ['alertname="SerfStrangers"'], 35, "30s")
 

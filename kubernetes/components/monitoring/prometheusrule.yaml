@@ -40,8 +40,9 @@ spec:
             summary: Members of {{ $labels.namespace }}/{{ $labels.job }} disagree on the number of live members.
             description: Views normally converge within two minutes. Some members are not receiving gossip.
         # Silent once the cluster is back to the size it had before the failure, because the pods have been replaced.
-        # Only a new failure starts it again, and a later scale-down does not.
-        # The window covers the longest default reconnect_timeout, which is 24 hours.
+        # Only a new failure starts it again, and a later scale-down does not. A failure is new if it came after an agent
+        # last saw that size, and within five minutes. Each agent's two counts are compared, because scrapes are staggered.
+        # The long window covers the longest default reconnect_timeout, which is 24 hours.
         - alert: SerfMembersFailed
           expr: >-
             max by (namespace, job) (serf_members{status="failed"}) > 0
@@ -49,7 +50,11 @@ spec:
             max by (namespace, job) (serf_members{status="alive"})
             and max by (namespace, job) (serf_members{status="failed"}) == 0)[25h:1m])
             unless (max by (namespace, job) (serf_members{status="failed"})
-            <= max by (namespace, job) (serf_members{status="failed"} offset 15m)
+            <= (last_over_time((max by (namespace, job) (serf_members{status="failed"} and ignoring (status)
+            serf_members{status="alive"} >= on (namespace, job) group_left last_over_time((
+            max by (namespace, job) (serf_members{status="alive"})
+            and max by (namespace, job) (serf_members{status="failed"}) == 0)[25h:1m])))[5m:15s])
+            or max by (namespace, job) (serf_members{status="failed"} offset 5m))
             unless on (namespace, job) ALERTS{alertname="SerfMembersFailed"})
           for: 10m
           labels:
