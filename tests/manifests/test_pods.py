@@ -1,10 +1,12 @@
 """Agents with the settings that the manifests give their pods."""
 
+import json
 import urllib.request
 
 import pytest
 
 from agents import OURS, TIMEOUT_S, environment, run, wait_until
+from chart import ROTATION, rendered
 from kube_objects import BUILT, agent_of, filled_in, settings
 from manifests import DIRECTORY, must, parse, require_tools
 from pods import POD, for_this_machine
@@ -16,7 +18,10 @@ def tools():
 
 
 def pod_environment(name, kind=None):
-    objects = parse(must("kubectl", "kustomize", DIRECTORY / name))
+    return environment_in(parse(must("kubectl", "kustomize", DIRECTORY / name)), kind)
+
+
+def environment_in(objects, kind):
     values = settings(objects, kind)
     for entry in agent_of(objects, kind).get("env", []):
         if "valueFrom" in entry:
@@ -34,6 +39,38 @@ def test_the_agent_accepts_the_pods_settings(name, kind, tmp_path):
     assert done.returncode == 0, done.stdout
     assert "Warning" not in done.stdout + done.stderr
     assert values["SERF_AGENT_NODE_NAME"] in done.stdout
+
+
+def check_only_the_members_have_the_role(cluster, objects):
+    tags = {}
+    for kind in "Deployment", "CronJob":
+        names = [entry["name"] for entry in agent_of(objects, kind)["env"]]
+        assert len(set(names)) == len(names), "server-side apply rejects duplicate variables"
+        agent = cluster.prepare(OURS, kind)
+        agent.variables = {name: value for name, value in environment_in(objects, kind).items()
+                           if name.startswith(("SERF_AGENT_TAG", "SERF_AGENT_ROLE"))}
+        tags[kind] = agent.start().members()[kind]["tags"]
+    assert tags["Deployment"]["role"] == "web"
+    assert tags["CronJob"] == {"namespace": "default", "purpose": "key-rotation"}
+
+
+@pytest.mark.parametrize("values", [
+    {"tags": {"role": "web", "shard": 0, "canary": False, "purpose": "shop", "namespace": "shop", "unset": None}},
+    {"settings": {"tags": {"role": "web", "app.example/tier": "front"}}},
+    {"settings": {"role": "web", "tag_tier": "front"}},
+], ids=["tags", "settings.tags", "other settings"])
+def test_the_charts_rotation_pod_has_none_of_the_applications_tags(cluster, tmp_path, values):
+    require_tools("helm")
+    check_only_the_members_have_the_role(cluster, rendered(tmp_path, values, *ROTATION))
+
+
+@pytest.mark.parametrize("literal", ["SERF_AGENT_TAGS=role=web", "SERF_AGENT_ROLE=web"])
+def test_the_overlays_rotation_pod_has_none_of_the_applications_tags(cluster, tmp_path, literal):
+    (tmp_path / "kubernetes").symlink_to(DIRECTORY)
+    (tmp_path / "kustomization.yaml").write_text(json.dumps({
+        "resources": ["kubernetes/overlays/encrypted"],
+        "configMapGenerator": [{"name": "serf-settings", "behavior": "merge", "literals": [literal]}]}), "utf-8")
+    check_only_the_members_have_the_role(cluster, parse(must("kubectl", "kustomize", tmp_path)))
 
 
 def test_the_example_s_handler_writes_the_members_that_are_alive(cluster):

@@ -87,6 +87,10 @@ spec:
                 # The members' application does not run in this pod.
                 - name: SERF_AGENT_SERVICES
                   value: ""
+                - name: SERF_AGENT_TAGS
+                  value: ""
+                - name: SERF_AGENT_ROLE
+                  value: ""
               ports:
                 - name: serf-tcp
                   protocol: TCP

@@ -116,6 +116,17 @@ spec:
                 # The members' application does not run in this pod.
                 - name: SERF_AGENT_SERVICES
                   value: ""
+                - name: SERF_AGENT_TAGS
+                  value: ""
+                - name: SERF_AGENT_ROLE
+                  value: ""
+                {{- $shared := (include (print $.Template.BasePath "/configmap.yaml") $ | fromYaml).data }}
+                {{- range $variable, $_ := omit $shared "SERF_AGENT_TAG_NAMESPACE" "SERF_AGENT_TAG_PURPOSE" }}
+                {{- if hasPrefix "SERF_AGENT_TAG_" $variable }}
+                - name: {{ $variable }}
+                  value: ""
+                {{- end }}
+                {{- end }}
               ports:
                 {{- include "serf.gossipPorts" $ | nindent 16 }}
               # Holds back the command until the member has joined the cluster.
