@@ -14,7 +14,7 @@
 
 #define TIMEOUT_NS (5 * NANOSECONDS_PER_S)
 
-enum { REQUEST_SIZE_MAX = 1024, PINGS = 10 };
+enum { REQUEST_SIZE_MAX = 1024, REASON_SIZE_MAX = 256, PINGS = 10 };
 
 /* Returns a connected socket, or -1 with the reason in `error`. */
 static int dial(const struct endpoint *seed, int type, struct buffer *error)
@@ -70,8 +70,26 @@ static enum stream_progress exchange_state(int peer, struct wire_codec *codec,
     return progress;
 }
 
+/* Returns the gossip address of the member that has sent `state`. That is `seed`, unless no live
+ * member advertises it, as with a load balancer. A cserf member lists itself first. */
+static struct endpoint find_responder(struct push_pull_reader state, const struct endpoint *seed)
+{
+    struct endpoint first = {0}, address;
+    for (struct push_node_state member; push_pull_next(&state, &member);) {
+        if (member.state > NODE_SUSPECT ||
+            !endpoint_from_bytes(&address, member.address, member.port))
+            continue;
+        if (endpoint_equal(&address, seed))
+            return *seed;
+        if (first.address_size == 0)
+            first = address;
+    }
+    return first.address_size > 0 ? first : *seed;
+}
+
 static enum seed_answer probe_tcp(const struct endpoint *seed, struct wire_codec *codec,
-                                  const char *name, struct endpoint *holder, struct buffer *error)
+                                  const char *name, struct endpoint *holder,
+                                  struct endpoint *responder, struct buffer *error)
 {
     int peer = dial(seed, SOCK_STREAM, error);
     if (peer < 0)
@@ -93,6 +111,7 @@ static enum seed_answer probe_tcp(const struct endpoint *seed, struct wire_codec
                            "of an encrypted cluster without a label");
         return progress == STREAM_MORE ? SEED_SILENT : SEED_REFUSES;
     }
+    *responder = find_responder(state, seed);
     for (struct push_node_state member; push_pull_next(&state, &member);)
         if (span_equal_text(member.name, name) && member.state <= NODE_SUSPECT)
             endpoint_from_bytes(holder, member.address, member.port);
@@ -119,6 +138,19 @@ static bool probe_udp(const struct endpoint *seed, struct wire_codec *codec, str
                                             "port for both in the firewall");
 }
 
+/* A load balancer need not forward UDP, because gossip goes straight to the member behind it. */
+static bool probe_gossip(const struct endpoint *seed, const struct endpoint *responder,
+                         struct wire_codec *codec, struct buffer *error)
+{
+    if (endpoint_equal(seed, responder))
+        return probe_udp(seed, codec, error);
+    BUFFER(reason, REASON_SIZE_MAX);
+    if (probe_udp(responder, codec, &reason) || probe_udp(seed, codec, IGNORED_ERROR))
+        return true;
+    return buffer_refuse(error, "it leads to the member at %s: %s", ENDPOINT_TEXT(responder),
+                         buffer_text(&reason));
+}
+
 enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const char *name,
                             struct endpoint *holder, struct buffer *error)
 {
@@ -134,11 +166,12 @@ enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const 
     wire_codec_init(&codec, &random);
     codec.keyring = keyring_new();
     enum seed_answer answer = SEED_SILENT;
+    struct endpoint responder;
     if (codec.keyring && keyring_add(codec.keyring, key) == KEYRING_OK)
-        answer = probe_tcp(seed, &codec, name, holder, error);
+        answer = probe_tcp(seed, &codec, name, holder, &responder, error);
     else
         buffer_append_text(error, "out of memory");
-    if (answer == SEED_TCP_ONLY && probe_udp(seed, &codec, error))
+    if (answer == SEED_TCP_ONLY && probe_gossip(seed, &responder, &codec, error))
         answer = SEED_ACCEPTS;
     keyring_free(codec.keyring);
     wire_codec_fini(&codec);

@@ -12,12 +12,12 @@
 enum seed_answer {
     SEED_SILENT,   /* nothing has answered, so there may be no agent yet */
     SEED_REFUSES,  /* the answer was not that of a member with this key */
-    SEED_TCP_ONLY, /* it accepts the key, but does not answer over UDP */
+    SEED_TCP_ONLY, /* it accepts the key, but neither it nor the member behind it has UDP open */
     SEED_ACCEPTS,
 };
 
 /* Unless the result is SEED_ACCEPTS, appends the reason to `error`. Sets `*holder` to the address of the
- * live member called `name`, or zeroes it. It blocks for up to about ten seconds. */
+ * live member called `name`, or zeroes it. It blocks for up to about 15 seconds. */
 enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const char *name,
                             struct endpoint *holder, struct buffer *error);
 
