@@ -38,9 +38,9 @@ static bool remember_own_query(struct rpc_session *session, uint32_t query, uint
 /* The prefix "_serf_" is reserved for internal queries. Clients may send two read-only ones. */
 static bool is_internal(const struct rpc_query *query)
 {
-    bool harmless = span_equal_text(query->name, SERF_PING_QUERY) ||
+    bool harmless = (span_equal_text(query->name, SERF_PING_QUERY) && query->payload.size == 0) ||
                     span_equal_text(query->name, SERF_STATUS_QUERY);
-    return span_starts_with(query->name, "_serf_") && (query->payload.size > 0 || !harmless);
+    return span_starts_with(query->name, "_serf_") && !harmless;
 }
 
 /* Members silently ignore a query with an invalid expression, so reject it before sending. */

@@ -40,14 +40,18 @@ static bool is_starting(struct rpc_client *client, struct span member, struct sp
     struct question question = {.service = service};
     msgpack_write_array(&nodes, 1);
     msgpack_write_string(&nodes, member);
-    const struct rpc_query query = {.name = span_text(SERF_STATUS_QUERY),
-                                    .payload = service,
-                                    .filter_nodes = buffer_span(&nodes),
-                                    .timeout = ANSWER_TIMEOUT_NS};
+    struct rpc_query query = {.name = span_text(SERF_STATUS_QUERY),
+                              .payload = service,
+                              .filter_nodes = buffer_span(&nodes),
+                              .timeout = ANSWER_TIMEOUT_NS};
     const struct query_observer observer = {
         .context = &question, .response = on_response, .satisfied = is_answered};
-    if (!nodes.failed)
+    if (nodes.failed)
+        return false;
+    if (query_run(client, &query, &observer, IGNORED_ERROR) == QUERY_REFUSED) {
+        query.payload = SPAN_EMPTY; /* a local agent before 0.11.0 allows none */
         query_run(client, &query, &observer, IGNORED_ERROR);
+    }
     return question.is_starting;
 }
 
