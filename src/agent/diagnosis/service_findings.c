@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 enum {
-    SERVICES_MAX = 64, /* services that get findings; tags come from peers and can name any */
+    SERVICES_MAX = 256, /* services that get findings; tags come from peers and can name any */
     TEXT_SIZE_MAX = 2048,
     REMOTE_TEXT_SIZE_MAX = 200,
 };

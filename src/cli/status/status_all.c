@@ -281,9 +281,11 @@ static void write_truncated(json_t *members, struct styled_text *text)
     const char *name;
     const json_t *report;
     SCOPED(json_decrefp) json_t *names = json_array();
-    json_object_foreach (members, name, report)
-        if (json_integer_value(json_object_get(report, "omitted")) > 0)
-            json_array_append_new(names, json_string(name));
+    json_object_foreach (members, name, report) {
+        json_int_t omitted = json_integer_value(json_object_get(report, "omitted"));
+        if (omitted > 0)
+            json_array_append_new(names, json_sprintf("%s (%lld more)", name, (long long)omitted));
+    }
     if (json_array_size(names) == 0)
         return;
     styled_put(text, STYLE_TITLE, span_text("More findings"));

@@ -157,7 +157,7 @@ TEST(a_member_whose_response_was_full_is_not_said_to_disagree)
         "Finding         failed, reported by a, b\n"
         "                x failed\n"
         "                Fix it.\n"
-        "More findings   did not fit into the response of b\n"
+        "More findings   did not fit into the response of b (1 more)\n"
         "                Run `serf status` there to see them all.\n");
 }
 
