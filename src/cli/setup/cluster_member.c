@@ -2,6 +2,7 @@
 #include "cluster_member.h"
 
 #include "base64.h"
+#include "foreign_stamps.h"
 #include "json_tree.h"
 #include "json_writer.h"
 #include "saved_text.h"
@@ -51,8 +52,7 @@ static bool plan_keyring(struct setup *setup, const struct join_token *token)
     buffer_append_text(&text, "[\"");
     base64_encode(join_token_key(token), &text);
     buffer_append_text(&text, "\"]\n");
-    return access(KEYRING_FILE, F_OK) == 0 ||
-           change_plan_unrecorded(&setup->change, KEYRING_FILE, buffer_text(&text), S_IFREG | 0600,
+    return change_plan_unrecorded(&setup->change, KEYRING_FILE, buffer_text(&text), S_IFREG | 0600,
                                   setup->uid, setup->gid);
 }
 
@@ -201,27 +201,47 @@ static bool plan_files(struct setup *setup, const json_t *settings)
 
 /* --- the agent --- */
 
-static bool write_files(struct setup *setup, const json_t *settings, const struct join_token *token)
+/* A running agent could write its stamps back. */
+static bool prepare_to_drop_stamps(struct setup *setup)
 {
+    buffer_append_text(&setup->report,
+                       "This machine had deploys that the cluster does not know, so those services "
+                       "count as new here.\n");
+    if (!system_succeeds("systemctl is-active serf.service"))
+        return true;
+    return change_run(&setup->change, "systemctl stop serf.service",
+                      "systemctl start serf.service");
+}
+
+static bool write_files(struct setup *setup, const json_t *settings, const struct join_token *token,
+                        struct span cluster)
+{
+    bool needs_key = access(KEYRING_FILE, F_OK) != 0;
+    size_t planned = setup->change.file_count;
     if (!installed_agent_create_user(setup))
         return false;
-    if (!plan_keyring(setup, token))
+    if (needs_key && !foreign_stamps_plan_removal(setup, settings, cluster))
+        return false;
+    bool drops_stamps = setup->change.file_count > planned;
+    if (needs_key && !plan_keyring(setup, token))
         return false;
     if (!plan_files(setup, settings))
         return false;
     if (setup->is_open &&
         !change_plan_fallback(&setup->change, DEFAULT_FILE, "{\"bind\": \"" LOOPBACK "\"}\n"))
         return false;
+    if (drops_stamps && !prepare_to_drop_stamps(setup))
+        return false;
     return change_apply(&setup->change);
 }
 
 bool cluster_member_start(struct setup *setup, const json_t *settings,
-                          const struct join_token *token)
+                          const struct join_token *token, struct span cluster)
 {
     SCOPED(pair_list_fini) struct pair_list info = {0};
     if (!check_address(setup, settings))
         return false;
-    if (!write_files(setup, settings, token))
+    if (!write_files(setup, settings, token, cluster))
         return false;
     bool restart = setup->change.file_count > 0 || !installed_agent_refresh(setup, IGNORED_ERROR);
     if (!change_start_unit(&setup->change, "serf.service", restart))

@@ -22,9 +22,10 @@ bool cluster_member_read_key(struct setup *setup, const struct join_token *offer
                              struct join_token *own);
 
 /* Writes the settings, and the token's key unless there is a keyring. Then it starts the agent, or
- * restarts it if anything has changed, and connects to it. */
+ * restarts it if anything has changed, and connects to it. With a new key, the machine keeps only the
+ * stamps that are in `cluster`, a push/pull message that may be empty (see foreign_stamps.h). */
 bool cluster_member_start(struct setup *setup, const json_t *settings,
-                          const struct join_token *token);
+                          const struct join_token *token, struct span cluster);
 
 /* Connects anew, and returns whether the agent knows another live member. */
 bool cluster_member_has_joined(struct setup *setup);

@@ -89,7 +89,8 @@ static struct endpoint find_responder(struct push_pull_reader state, const struc
 
 static enum seed_answer probe_tcp(const struct endpoint *seed, struct wire_codec *codec,
                                   const char *name, struct endpoint *holder,
-                                  struct endpoint *responder, struct buffer *error)
+                                  struct endpoint *responder, struct buffer *members,
+                                  struct buffer *error)
 {
     int peer = dial(seed, SOCK_STREAM, error);
     if (peer < 0)
@@ -110,6 +111,10 @@ static enum seed_answer probe_tcp(const struct endpoint *seed, struct wire_codec
                            "the port is open, but what listens there does not answer as a member "
                            "of an encrypted cluster without a label");
         return progress == STREAM_MORE ? SEED_SILENT : SEED_REFUSES;
+    }
+    if (members) {
+        buffer_reset(members);
+        buffer_append_span(members, stream_reader_message(&reply));
     }
     *responder = find_responder(state, seed);
     for (struct push_node_state member; push_pull_next(&state, &member);)
@@ -152,7 +157,7 @@ static bool probe_gossip(const struct endpoint *seed, const struct endpoint *res
 }
 
 enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const char *name,
-                            struct endpoint *holder, struct buffer *error)
+                            struct endpoint *holder, struct buffer *members, struct buffer *error)
 {
     uint8_t entropy[RANDOM_SEED_SIZE];
     struct random random;
@@ -168,7 +173,7 @@ enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const 
     enum seed_answer answer = SEED_SILENT;
     struct endpoint responder;
     if (codec.keyring && keyring_add(codec.keyring, key) == KEYRING_OK)
-        answer = probe_tcp(seed, &codec, name, holder, &responder, error);
+        answer = probe_tcp(seed, &codec, name, holder, &responder, members, error);
     else
         buffer_append_text(error, "out of memory");
     if (answer == SEED_TCP_ONLY && probe_gossip(seed, &responder, &codec, error))

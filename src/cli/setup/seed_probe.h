@@ -17,8 +17,9 @@ enum seed_answer {
 };
 
 /* Unless the result is SEED_ACCEPTS, appends the reason to `error`. Sets `*holder` to the address of the
- * live member called `name`, or zeroes it. It blocks for up to about 15 seconds. */
+ * live member called `name`, or zeroes it. If the seed node accepts the key, its push/pull message
+ * replaces the contents of `members`, which may be NULL. It blocks for up to about 15 seconds. */
 enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const char *name,
-                            struct endpoint *holder, struct buffer *error);
+                            struct endpoint *holder, struct buffer *members, struct buffer *error);
 
 #endif

@@ -13,8 +13,8 @@ static bool complete_token(struct setup *setup, struct join_token *token, struct
     cluster_member_add_seeds(setup, token);
     const struct endpoint *self = &token->seeds[0];
     return !member_address_is_local(self) ||
-           seed_probe(self, join_token_key(token), "", &(struct endpoint){0}, IGNORED_ERROR) ==
-               SEED_ACCEPTS ||
+           seed_probe(self, join_token_key(token), "", &(struct endpoint){0}, NULL,
+                      IGNORED_ERROR) == SEED_ACCEPTS ||
            buffer_refuse(error,
                          "a token would not work, because the agent has a label, does not use "
                          "the key in " KEYRING_FILE ", or cannot be reached at %s",
@@ -43,7 +43,7 @@ static bool create_cluster(struct setup *setup)
         return false;
     if (token.key_size == 0 && !generate_key(setup, settings, &token))
         return false;
-    if (!cluster_member_start(setup, settings, &token))
+    if (!cluster_member_start(setup, settings, &token, SPAN_EMPTY))
         return false;
     cluster_member_report(setup);
     if (!complete_token(setup, &token, &problem))

@@ -11,6 +11,7 @@
 #include "seed_probe.h"
 #include "socket_address.h"
 #include "stop_signals.h"
+#include "stream.h"
 
 #include <unistd.h>
 
@@ -28,12 +29,14 @@ struct join {
     enum seed_answer answer; /* the best one */
     struct endpoint contact; /* the seed node that gave it */
     struct buffer problems;  /* a line for each seed node that did not accept */
+    struct buffer members;   /* the push/pull message of a seed node with this key, or empty */
 };
 
 static void join_fini(struct join *join)
 {
     json_decref(join->settings);
     buffer_fini(&join->problems);
+    buffer_fini(&join->members);
 }
 
 /* --- probing the seed nodes --- */
@@ -60,7 +63,8 @@ static bool probe_address(struct join *join, const struct endpoint *address)
     if (is_own_address(join, address))
         buffer_append_text(&reason, "that is this machine's own address");
     else
-        answer = seed_probe(address, join_token_key(&join->token), name, &holder, &reason);
+        answer = seed_probe(address, join_token_key(&join->token), name, &holder, &join->members,
+                            &reason);
     if (answer != SEED_ACCEPTS)
         buffer_printf(&join->problems, "\n  %s: %s", ENDPOINT_TEXT(address), buffer_text(&reason));
     if (answer > join->answer) {
@@ -120,6 +124,12 @@ static bool refuse_other_key(struct join *join, bool has_joined)
         "  sudo systemctl stop serf && sudo rm -f " KEYRING_FILE " " SNAPSHOT_FILE);
 }
 
+static bool start_member(struct join *join)
+{
+    return cluster_member_start(join->setup, join->settings, &join->token,
+                                buffer_span(&join->members));
+}
+
 static bool wait_until_joined(struct setup *setup)
 {
     for (uint64_t deadline = loop_now() + JOIN_TIMEOUT_NS; !cluster_member_has_joined(setup);)
@@ -163,7 +173,7 @@ static bool join_now(struct join *join)
     if (!member_address_choose(setup->options->bind, join->is_member ? NULL : &join->contact,
                                join->settings, setup->error))
         return false;
-    if (!cluster_member_start(setup, join->settings, &join->token))
+    if (!start_member(join))
         return false;
     if (!wait_until_joined(setup))
         return buffer_refuse(
@@ -242,7 +252,7 @@ static bool join_eventually(struct join *join)
                                setup->error))
         return false;
     store_seeds(join);
-    if (!cluster_member_start(setup, join->settings, &join->token))
+    if (!start_member(join))
         return false;
     if (join->answer != SEED_SILENT)
         wait_until_joined(setup);
@@ -280,7 +290,9 @@ static bool read_key_and_seeds(struct join *join)
 static bool join_cluster(struct setup *setup)
 {
     SCOPED(join_fini)
-    struct join join = {.setup = setup, .problems = {.maximum = CLI_ERROR_SIZE_MAX}};
+    struct join join = {.setup = setup,
+                        .problems = {.maximum = CLI_ERROR_SIZE_MAX},
+                        .members = {.maximum = DECOMPRESSED_MAX}};
     struct join_token own = {0};
     bool has_seeds = setup->options->seeds != NULL;
     if (!cluster_member_load(setup, &join.settings))

@@ -1,0 +1,19 @@
+/* Makes a machine that enters another cluster count as new there.
+ *
+ * Stamps (deploy_stamp.h) only order the deploys of one cluster. One from staging could outdate all
+ * of production, and a catch-up would then spread staging's release.
+ *
+ * A cluster is identified by its key, so this applies whenever setup writes the keyring. A machine
+ * may also have lost its keyring, and be returning to its own cluster. A stamp is the millisecond of
+ * a deploy, so a member that publishes the same one proves that it belongs there. */
+#ifndef CLI_FOREIGN_STAMPS_H
+#define CLI_FOREIGN_STAMPS_H
+
+#include "installed_agent.h"
+
+/* Plans to rewrite the agent's versions file with only the services whose stamp a member of the
+ * cluster publishes. `cluster` is a seed node's push/pull message; if it is empty, no service is
+ * kept. `settings` are those of cluster.json. Failures are appended to setup->error. */
+bool foreign_stamps_plan_removal(struct setup *setup, const json_t *settings, struct span cluster);
+
+#endif
