@@ -1,6 +1,7 @@
 """A deploy's way through one machine under systemd: the shipped handler, the release script's unit and our examples."""
 
 import contextlib
+import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -72,6 +73,20 @@ def test_a_deploy_waits_for_long_requests_up_to_its_limit(machines, web, option,
         printed = web.must("sudo serf deploy -settle=5s web v2 2>&1")
     print(printed, requests.errors(), "of", len(requests.results))
     assert bool(requests.errors()) == cuts_requests == ("still had connections" in printed)
+    assert "was down" not in printed
+
+
+def test_the_only_instance_says_that_its_wait_for_a_connection_was_downtime(machines, web):
+    web.must(f"{SERVICE} -drain=9s")
+    machines[1].must("sudo systemctl stop web")
+    web.wait("sudo serf members -name=web-2 | grep failing")
+    assert "was down" not in deploy(web)
+    with socket.create_connection(("10.0.0.1", 8000)):
+        printed = deploy(web)
+    assert "web was down for" in printed and "-drain=5s" in printed
+    web.must(f"{SERVICE} -drain=5s")
+    with socket.create_connection(("10.0.0.1", 8000)):
+        assert "Notice" not in deploy(web)
 
 
 def test_a_failed_script_shows_its_last_lines_unless_output_is_hidden(web):

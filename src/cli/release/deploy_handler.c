@@ -4,6 +4,7 @@
 #include "drained_run.h"
 #include "duration.h"
 #include "installed_agent.h"
+#include "loop.h"
 #include "port_connections.h"
 #include "release_script.h"
 #include "release_version.h"
@@ -14,19 +15,23 @@
 enum { PAYLOAD_SIZE_MAX = 512 };
 
 struct requests {
-    uint16_t port;  /* 0 if the service has none */
-    bool in_flight; /* as of the last look */
+    uint16_t port;                   /* 0 if the service has none */
+    bool in_flight;                  /* as of the last look */
+    uint64_t began_at, last_seen_at; /* the latter is 0 if none has held up the script */
+    bool is_only_instance;           /* no other one was healthy when the drain began */
 };
 
 static bool has_requests(void *context)
 {
     struct requests *requests = context;
     requests->in_flight = requests->port != 0 && port_has_connections(requests->port);
+    if (requests->in_flight)
+        requests->last_seen_at = loop_now();
     return requests->in_flight;
 }
 
-static bool find_port(struct rpc_client *client, const char *name, uint16_t *port,
-                      struct buffer *error)
+static bool inspect_service(struct rpc_client *client, const char *name, struct requests *requests,
+                            struct buffer *error)
 {
     SCOPED(member_list_fini) struct member_list list = {0};
     SCOPED(pair_list_fini) struct pair_list agent = {0};
@@ -35,15 +40,30 @@ static bool find_port(struct rpc_client *client, const char *name, uint16_t *por
         !client_read_section(client, "agent", &agent, error))
         return false;
     size_t self = member_list_find(&list, section_find(&agent, "name"));
-    if (self < list.count && instance_find(&list.members[self], name, &instance))
-        *port = instance.port;
+    if (self >= list.count || !instance_find(&list.members[self], name, &instance))
+        return true;
+    requests->port = instance.port;
+    requests->is_only_instance =
+        fit_for_traffic(instance.fitness) && instances_count(&list, name, fit_for_traffic) == 1;
     return true;
+}
+
+static void explain_downtime(const struct requests *requests, const char *name)
+{
+    if (!requests->is_only_instance || requests->last_seen_at == 0)
+        return;
+    uint64_t seconds = (requests->last_seen_at - requests->began_at) / NANOSECONDS_PER_S;
+    printf("Notice: %s was down for %s before the release script started, because its only healthy "
+           "instance waited for open connections on port %u; to cut them off instead, repeat serf "
+           "setup service with -drain=%s\n",
+           name, DURATION_TEXT((int64_t)(seconds * NANOSECONDS_PER_S)), requests->port,
+           DURATION_TEXT(DEPLOY_DRAIN_MIN_NS));
 }
 
 static bool deploy(const struct setup_options *options, struct span version, struct buffer *error)
 {
     const char *name = options->name;
-    struct requests requests = {0};
+    struct requests requests = {.began_at = loop_now()};
     const struct client_options client_options = {.address = AGENT_ADDRESS, .auth_key = ""};
     const struct drained_run run = {
         .options = &client_options,
@@ -57,7 +77,7 @@ static bool deploy(const struct setup_options *options, struct span version, str
         .wait = options->wait,
         .unhealthy_prefix = "The release script succeeded, but the application did not start"};
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&client_options);
-    if (!client || !find_port(client, name, &requests.port, error))
+    if (!client || !inspect_service(client, name, &requests, error))
         return false;
     if (drained_run(&run, &client) != 0) {
         printf("To read the release script's output, run this on %s: sudo journalctl -eu "
@@ -68,6 +88,7 @@ static bool deploy(const struct setup_options *options, struct span version, str
     if (requests.in_flight)
         printf("Notice: port %u still had connections after %s (-drain of serf setup service)\n",
                requests.port, DURATION_TEXT(options->drain));
+    explain_downtime(&requests, name);
     return true;
 }
 
