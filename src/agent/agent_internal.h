@@ -117,6 +117,8 @@ void agent_write_services_report(struct agent *agent, struct buffer *out);
 
 /* Handles an EFFECT_QUERY that has a `turn`. */
 void agent_handle_turn(struct agent *agent, const struct effect *query);
+/* The callback `turn_due` of the event handlers. `context` is the agent. */
+void agent_turn_due(void *context, const struct handler_event *event);
 /* Takes the exit status of the scripts that have handled a query, which may be that of a turn. */
 void agent_scripts_ended(struct agent *agent, uint32_t query, uint8_t status);
 /* Returns whether a turn is replacing the service's release. `context` is the agent. */

@@ -216,6 +216,7 @@ static bool start_handlers(struct agent *agent, struct buffer *error)
         .context = agent,
         .respond = respond_to_query,
         .report_status = report_query_status,
+        .turn_due = agent_turn_due,
         .dropped = count_dropped_events,
         .interrupted = count_interrupted_run,
         .progress = {agent, handler_has_run, record_handler_run, finish_event, save_progress},

@@ -11,13 +11,13 @@
 #include "view_health.h"
 #include "words.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
 enum { REASON_BUFFER_SIZE = 8192 }; /* for the whole text, which is then shortened */
 
-#define BUSY_NS                 (3 * NANOSECONDS_PER_S) /* a running rollout polls every second */
 #define CLIENT_POLL_INTERVAL_NS (200 * NANOSECONDS_PER_MS)
 
 struct contender {
@@ -41,11 +41,19 @@ struct service_turns {
     struct contender highest, displaced; /* the rollout with the highest rank, and the one before */
     uint64_t busy_until;                 /* the former counts as running */
 
+    /* For a turn whose scripts have not started. */
+    bool is_queued;
+    bool needs_poll; /* its rollout has been told that, and may have given up */
+    uint64_t previous_owner;
+    struct loop_timer queue_timer; /* withdraws it when the rollout stops polling */
+
     /* For a deploy. */
+    bool replaces_release;
+    bool is_erasing; /* the handlers wait while the old version is being removed from disk */
     bool is_installing;
     struct installation installation;
-    struct effect postponed;       /* its query, while the old version is being removed from disk */
-    struct buffer postponed_texts; /* what that points into; otherwise empty */
+    struct effect postponed;        /* its query meanwhile, if a client decides the turn */
+    struct buffer postponed_texts;  /* what that points into; otherwise empty */
     struct loop_timer client_timer; /* notices a client's response, even if the rollout has died */
 };
 
@@ -94,6 +102,88 @@ static void follow_client(void *context)
         finish_deploy(turns, serf_query_deadline(serf, turns->query) != 0);
 }
 
+/* --- queued turns ---
+ *
+ * A turn can wait for minutes behind other handlers, so it changes nothing until its scripts are
+ * due, and is withdrawn if its rollout has ended by then. */
+
+/* To a rollout that is still running, this looks like a lost start, which it sends again. */
+static void withdraw_turn(void *context)
+{
+    struct service_turns *turns = context;
+    if (!turns->is_queued)
+        return;
+    event_handlers_admit(turns->agent->handlers, turns->event, false);
+    handler_event_release(turns->event);
+    turns->event = NULL;
+    turns->query = 0;
+    turns->is_queued = false;
+    turns->record.owner = turns->previous_owner;
+}
+
+static void erase_version(struct service_turns *turns, node_done *done)
+{
+    turns->is_installing = turns->is_erasing = true;
+    local_releases_begin(&turns->agent->releases, span_text(turns->service), done, turns);
+}
+
+/* A full disk must not prevent a deploy, so the outcome makes no difference. */
+static void start_scripts(void *context, bool saved, uint32_t count, struct span error)
+{
+    struct service_turns *turns = context;
+    (void)saved, (void)count, (void)error;
+    turns->is_erasing = false;
+    event_handlers_admit(turns->agent->handlers, turns->event, true);
+}
+
+static void admit_turn(struct service_turns *turns)
+{
+    turns->is_queued = false;
+    if (turns->replaces_release)
+        erase_version(turns, start_scripts);
+    else
+        event_handlers_admit(turns->agent->handlers, turns->event, true);
+}
+
+/* A machine with many services queues as many catch-ups at boot. A deploy must not time out behind
+ * them. */
+static bool must_give_way(const struct service_turns *turns)
+{
+    if (!turn_is_of_catch_up(turns->record.owner))
+        return false;
+    for (const struct service_turns *other = turns->agent->turns; other; other = other->next)
+        if (other->is_queued && !turn_is_of_catch_up(other->record.owner))
+            return true;
+    return false;
+}
+
+void agent_turn_due(void *context, const struct handler_event *event)
+{
+    struct service_turns *turns = ((struct agent *)context)->turns;
+    while (turns && turns->event != event)
+        turns = turns->next;
+    assert(turns && turns->is_queued);
+    if (must_give_way(turns))
+        withdraw_turn(turns);
+    else if (!turns->needs_poll)
+        admit_turn(turns);
+}
+
+static void confirm_queued_turn(struct service_turns *turns, const struct turn_request *poll)
+{
+    if (!turns->is_queued || poll->rollout != turns->record.owner ||
+        poll->rank < turns->record.rank || loop_now() >= turns->event->deadline)
+        return;
+    turns->needs_poll = true;
+    loop_timer_set(&turns->queue_timer, loop_now() + TURN_BUSY_NS);
+    if (!handler_event_is_undecided(turns->event))
+        withdraw_turn(turns); /* A reload or a full queue has dropped it. */
+    else if (turns->event->admission == ADMISSION_DUE)
+        admit_turn(turns);
+}
+
+/* --- services --- */
+
 /* Returns NULL if this member has never had the service, or memory runs out. */
 static struct service_turns *find_turns(struct agent *agent, struct span service)
 {
@@ -107,7 +197,9 @@ static struct service_turns *find_turns(struct agent *agent, struct span service
         return turns;
     *turns = (struct service_turns){
         .next = agent->turns, .agent = agent, .record.agent = id | 1, .machine = read_boot_id()};
-    if (!loop_timer_init(&turns->client_timer, agent->loop, follow_client, turns)) {
+    if (!loop_timer_init(&turns->client_timer, agent->loop, follow_client, turns) ||
+        !loop_timer_init(&turns->queue_timer, agent->loop, withdraw_turn, turns)) {
+        loop_timer_fini(&turns->client_timer);
         free(turns);
         return NULL;
     }
@@ -125,6 +217,7 @@ void agent_free_turns(struct agent *agent)
         if (turns->event)
             handler_event_release(turns->event);
         loop_timer_fini(&turns->client_timer);
+        loop_timer_fini(&turns->queue_timer);
         buffer_fini(&turns->postponed_texts);
         free(turns);
     }
@@ -134,7 +227,7 @@ void agent_free_turns(struct agent *agent)
 static bool is_running(const struct agent *agent, const struct service_turns *turns)
 {
     const struct serf *serf = node_serf(agent->node);
-    if (turns->postponed_texts.size > 0 ||
+    if (turns->is_queued || turns->is_erasing ||
         maintenance_is_in_turn(&agent->maintenance, span_text(turns->service)))
         return true;
     if (turns->event)
@@ -163,6 +256,22 @@ static bool is_misplaced(struct agent *agent, const char *service)
     return found;
 }
 
+static bool is_primary(const struct agent *agent, const char *service)
+{
+    size_t count;
+    const struct check_status *checks = checks_status(agent->checks, &count);
+    bool has_role = false;
+    for (size_t i = 0; i < count; i++) {
+        if (!checks[i].discovery_only ||
+            !service_name_equal(span_text(checks[i].service), span_text(service)))
+            continue;
+        if (!checks[i].passing)
+            return false;
+        has_role = true;
+    }
+    return has_role;
+}
+
 static void report_health(struct agent *agent, const char *service, struct turn_report *report)
 {
     const struct check_evidence evidence = checks_watch(agent->checks, service, report->trial != 0);
@@ -178,6 +287,9 @@ static void report_health(struct agent *agent, const char *service, struct turn_
     report->unchecked = evidence.unchecked;
     report->redirected = evidence.redirected;
     report->misplaced = is_misplaced(agent, service);
+    report->primary = is_primary(agent, service);
+    const struct maintenance_entry *drain = maintenance_find(&agent->maintenance, SPAN_EMPTY);
+    report->machine_drained = drain && !drain->in_turn;
 }
 
 static bool send_report(struct agent *agent, uint32_t query, const struct turn_report *report)
@@ -194,6 +306,7 @@ static void shorten_report(struct turn_report *report)
     *report = turn_report_without_texts(*report);
     report->versioned = report->busy = report->redirected = report->misplaced = false;
     report->saves_stamps = report->saving = report->outdated = false;
+    report->primary = report->machine_drained = false;
     report->stamp = 0;
 }
 
@@ -216,7 +329,7 @@ static struct span track_rivals(struct service_turns *turns, const struct turn_r
     displaced->has_noticed |= request->rollout == displaced->rollout && request->rank != 0;
     if (request->rollout != highest->rollout)
         return span_text(highest->member);
-    turns->busy_until = loop_now() + BUSY_NS;
+    turns->busy_until = loop_now() + TURN_BUSY_NS;
     return displaced->has_noticed ? span_text(displaced->member) : SPAN_EMPTY;
 }
 
@@ -230,6 +343,7 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
         turns->trial_began = loop_now();
     if (turn_record_poll(&turns->record, request))
         checks_start_trial(agent->checks, turns->service);
+    confirm_queued_turn(turns, request);
     struct turn_report report = {.agent = record->agent,
                                  .machine = turns->machine,
                                  .rank = record->rank,
@@ -238,6 +352,7 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
                                  .rival = rival,
                                  .busy = is_busy(turns, request),
                                  .running = is_running(agent, turns),
+                                 .queued = turns->is_queued,
                                  .unhandled = record->owner != 0 && turns->query == 0};
     struct deployed_release release;
     local_releases_answer(&agent->releases, request, &report, &release);
@@ -283,21 +398,28 @@ static void run_handlers(struct agent *agent, struct service_turns *turns,
                                                is_for_clients ? INTEREST_NONE : scripts);
     turns->query = is_for_clients || turns->event ? query->query.query : 0;
     turns->is_named_by_client = clients == INTEREST_BY_NAME;
-    if (event_interest_max(scripts, clients) != INTEREST_BY_NAME)
+    turns->is_queued = turns->event != NULL;
+    turns->needs_poll = false;
+    if (turns->is_queued)
+        loop_timer_set(&turns->queue_timer, loop_now() + TURN_BUSY_NS);
+    if (event_interest_max(scripts, clients) != INTEREST_BY_NAME) {
         finish_deploy(turns, false); /* The handler has gone while the turn was postponed. */
+        turns->replaces_release = false;
+    }
     follow_client(turns);
 }
 
-/* A full disk must not prevent a deploy, so the outcome makes no difference. */
+/* The counterpart of start_scripts for a client. */
 static void run_postponed(void *context, bool saved, uint32_t count, struct span error)
 {
     struct service_turns *turns = context;
     (void)saved, (void)count, (void)error;
+    turns->is_erasing = false;
     run_handlers(turns->agent, turns, &turns->postponed);
     buffer_reset(&turns->postponed_texts);
 }
 
-static void start_deploy(struct service_turns *turns, const struct effect *query)
+static void start_deploy_by_client(struct service_turns *turns, const struct effect *query)
 {
     struct effect *copy = &turns->postponed;
     struct buffer *texts = &turns->postponed_texts;
@@ -313,8 +435,7 @@ static void start_deploy(struct service_turns *turns, const struct effect *query
     copy->query.payload.data = copy->query.source.data + copy->query.source.size;
     copy->query.turn = SPAN_EMPTY;
     turns->query = query->query.query;
-    turns->is_installing = true;
-    local_releases_begin(&turns->agent->releases, span_text(turns->service), run_postponed, turns);
+    erase_version(turns, run_postponed);
 }
 
 static bool is_named_by_a_handler(const struct agent *agent, const struct effect *query)
@@ -357,9 +478,13 @@ static void start_turn(struct agent *agent, struct service_turns *turns,
     turns->query = 0;
     turns->is_installing = false;
     turns->installation = installation_of(request, query.query.payload);
-    if (replaces_release && is_named_by_a_handler(agent, &query))
-        start_deploy(turns, &query);
-    else if (!request->deploy)
+    turns->previous_owner = request->owner;
+    turns->replaces_release = replaces_release && is_named_by_a_handler(agent, &query);
+    const struct event_key key = event_key_of(&query);
+    if (turns->replaces_release &&
+        event_handlers_interest(agent->handlers, &key) != INTEREST_BY_NAME)
+        start_deploy_by_client(turns, &query);
+    else if (turns->replaces_release || !request->deploy)
         run_handlers(agent, turns, &query);
 }
 

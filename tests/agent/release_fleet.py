@@ -3,12 +3,14 @@
 import http.server
 import json
 import socketserver
+import subprocess
 import threading
 
 from agents import GOSSIP_PORT, OURS, RPC_PORT, TIMEOUT_S, next_host, timeout_after, wait_until
 from web_machines import PORT, firewall
 
 QUICK = ("-min-healthy=0", "-settle=0")
+PIPED = {"text": True, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
 JOIN_WAIT_S = 10
 
 
@@ -112,6 +114,30 @@ class Fleet:
             return "".join(web.get("members", [])), "".join(web.get("outdated", []))
         wait_until(lambda: ((seen := shown()) == (healthy, outdated), seen), f"healthy: {healthy}, outdated: {outdated}",
                    timeout_after(JOIN_WAIT_S))
+
+
+def background(agent, *words, **options):
+    return agent.background("deploy", *QUICK, "web", *words, **PIPED, **options)
+
+
+def finish(command):
+    output = command.communicate(timeout=TIMEOUT_S)[0]
+    assert command.returncode == 0, output
+    return output
+
+
+def wait_line(command, start):
+    """Reads the output of a `background` command up to the first line that starts like this, and returns that line."""
+    watchdog, lines = threading.Timer(TIMEOUT_S, command.kill), []
+    watchdog.start()
+    try:
+        for line in command.stdout:
+            if line.startswith(start):
+                return line
+            lines.append(line)
+    finally:
+        watchdog.cancel()
+    raise AssertionError(f"no line starts with {start!r}:\n{''.join(lines)}")
 
 
 def partition(some, others):

@@ -4,7 +4,6 @@ import collections
 import json
 import random
 import shutil
-import subprocess
 
 import pytest
 
@@ -12,9 +11,9 @@ import http_endpoints
 from agents import OURS, TIMEOUT_S, environment, wait_until
 from moved_clock import MovedClock
 from namespace import require_nft
-from previous import previous_release
+from previous import RELEASE_0_9, previous_release
 from proxy_site import client_of, shipped_site
-from release_fleet import QUICK, Fleet, Machine, partition
+from release_fleet import QUICK, Fleet, Machine, background, finish, partition
 from steady_requests import SteadyRequests
 
 YEAR_S = 365 * 24 * 3600
@@ -23,17 +22,6 @@ YEAR_S = 365 * 24 * 3600
 @pytest.fixture
 def fleet(cluster):
     return Fleet(cluster)
-
-
-def background(agent, *words, **options):
-    return agent.background("deploy", *QUICK, "web", *words, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            **options)
-
-
-def finish(command):
-    output = command.communicate(timeout=TIMEOUT_S)[0]
-    assert command.returncode == 0, output
-    return output
 
 
 # --- the rule ---
@@ -208,10 +196,11 @@ def test_an_agent_that_cannot_save_stamps_is_never_outdated(fleet):
 # --- agents and commands of 0.9.0 ---
 
 
+@pytest.mark.slow
 def test_an_agent_without_stamps_keeps_a_deploy_incomplete_and_is_current_after_its_upgrade(fleet):
     _, b = fleet.start("ab", strict=False)
     b.shut_down()
-    b.boot(previous_release())
+    b.boot(previous_release(RELEASE_0_9))
     fleet.wait(healthy="ab")
     assert [key for key in fleet.lb.members()["b"]["tags"] if key.startswith("serf:")] == ["serf:version:web"]
     done = fleet.deploy("v2")
@@ -222,8 +211,9 @@ def test_an_agent_without_stamps_keeps_a_deploy_incomplete_and_is_current_after_
     assert "Nothing to catch up" in fleet.deploy("-catch-up").stdout and b.releases() == ["v0", "v1", "v2"]
 
 
+@pytest.mark.slow
 def test_a_deploy_without_a_stamp_repairs_an_instance_but_is_not_spread(cluster):
-    fleet = Fleet(cluster, cluster.agent(previous_release(), "lb", profile="local"))
+    fleet = Fleet(cluster, cluster.agent(previous_release(RELEASE_0_9), "lb", profile="local"))
     a, b = fleet.start("ab")
     fleet.miss(b)
     fleet.wait(healthy="a", outdated="b", on=a.agent)

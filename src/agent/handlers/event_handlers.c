@@ -219,6 +219,30 @@ static void run_one(struct event_handlers *handlers, const struct handler_run *r
         set_hang_timer(handlers);
 }
 
+static void dispatch(struct event_handlers *handlers, const struct handler_run *run)
+{
+    const struct event_handlers_config *config = &handlers->shared.config;
+    struct handler_event *event = run->event;
+    switch (handler_decides(run->handler, event) ? event->admission : ADMISSION_GRANTED) {
+    case ADMISSION_QUEUED:
+        handler_queue_put_back(run);
+        event->admission = ADMISSION_DUE;
+        config->turn_due(config->context, event);
+        return;
+    case ADMISSION_DUE:
+        handler_queue_put_back(run);
+        return;
+    case ADMISSION_GRANTED:
+        run_one(handlers, run);
+        break;
+    case ADMISSION_REFUSED:
+        handler_event_release(event);
+        handler_queue_finished(handlers->queue, run->handler);
+        break;
+    }
+    loop_defer(&handlers->work);
+}
+
 static bool is_waited_for(const struct event_handlers *handlers,
                           const struct handler_process *process)
 {
@@ -240,10 +264,8 @@ static void work(void *context)
     struct event_handlers *handlers = context;
     struct handler_run run;
     if (handlers->running < handlers->concurrency && !timer_armed(&handlers->shortage.timer) &&
-        handler_queue_next(handlers->queue, loop_now(), &run)) {
-        run_one(handlers, &run);
-        loop_defer(&handlers->work);
-    }
+        handler_queue_next(handlers->queue, loop_now(), &run))
+        dispatch(handlers, &run);
     handler_progress_save(&handlers->progress);
     report_drops(handlers);
     if (handlers->finished && has_finished(handlers)) {
@@ -357,6 +379,13 @@ struct handler_event *event_handlers_enqueue_turn(struct event_handlers *handler
     handler_queue_push(handlers->queue, event, loop_now());
     loop_defer(&handlers->work);
     return held;
+}
+
+void event_handlers_admit(struct event_handlers *handlers, struct handler_event *turn, bool granted)
+{
+    assert(turn->admission < ADMISSION_GRANTED);
+    turn->admission = granted ? ADMISSION_GRANTED : ADMISSION_REFUSED;
+    loop_defer(&handlers->work);
 }
 
 size_t event_handlers_running(const struct event_handlers *handlers)

@@ -13,6 +13,7 @@
 #include "snapshot.h"
 
 struct event_handlers;
+struct handler_event;
 
 struct event_handlers_config {
     struct loop *loop;
@@ -27,6 +28,9 @@ struct event_handlers_config {
     /* Called when all handlers of a query have exited, with the exit status and output of the first
      * one that failed, or with status 0. The status is only of use if no response was sent. */
     void (*report_status)(void *context, uint32_t query, uint8_t status, struct span output);
+    /* Called when the first handler that decides a turn could start. No handler starts until
+     * event_handlers_admit has been called for that turn, which may be done from here. */
+    void (*turn_due)(void *context, const struct handler_event *turn);
     /* Called when full queues have dropped `count` runs for user events. May be NULL. */
     void (*dropped)(void *context, uint64_t count);
     /* Called for a run that a previous instance left unfinished, and that is not attempted again,
@@ -70,6 +74,10 @@ struct handler_event *event_handlers_enqueue_turn(struct event_handlers *handler
                                                   const struct effect *query,
                                                   enum event_interest deciders);
 
+/* Lets the handlers that decide a queued turn run, or drops their runs. */
+void event_handlers_admit(struct event_handlers *handlers, struct handler_event *turn,
+                          bool granted);
+
 /* Returns the number of running scripts. */
 size_t event_handlers_running(const struct event_handlers *handlers);
 
@@ -99,8 +107,6 @@ void event_handlers_finish(struct event_handlers *handlers, uint64_t since, loop
 /* Logs each script that event_handlers_finish is still waiting for, and returns how many there
  * are. */
 size_t event_handlers_log_running(const struct event_handlers *handlers);
-
-struct handler_event;
 
 /* Abandons the running scripts and the queued events, and logs how many are lost. Each event that no
  * script has started on is passed to `keep`, which returns whether it will be delivered again after

@@ -10,6 +10,9 @@
 
 enum { HANDLER_INPUT_SIZE_MAX = 256 * 1024 * 1024 }; /* fits every member of a cluster */
 
+/* The handlers that decide a turn start only once the turn has been admitted (event_handlers.h). */
+enum admission { ADMISSION_QUEUED, ADMISSION_DUE, ADMISSION_GRANTED, ADMISSION_REFUSED };
+
 /* Reference counted, because it can wait in the queues of several handlers. */
 struct handler_event {
     uint32_t references;
@@ -28,6 +31,7 @@ struct handler_event {
 
     /* For the turn of a rollout, which is answered only when its deciding runs have ended. */
     bool is_turn;
+    enum admission admission;
     enum event_interest deciders; /* the handlers with this interest decide it */
     uint64_t exceeded_limit;      /* the handler_timeout that has stopped one of them, or 0 */
     size_t deciding_runs;         /* that have not ended */

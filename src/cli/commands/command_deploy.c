@@ -7,6 +7,7 @@
 #include "rolling_query.h"
 #include "rollout_flags.h"
 #include "rollout_text.h"
+#include "rollout_warnings.h"
 #include "service_instance.h"
 #include "stop_signals.h"
 #include "unix_time.h"
@@ -32,13 +33,14 @@ static const char help[] =
     "  -batch=1                  Deploy to this many instances together after the\n"
     "                            first one, or to a percentage such as 25%.\n"
     "  -catch-up                 Instead of a VERSION, deploy the last complete one\n"
-    "                            to the instances that missed it. Waits for a running\n"
-    "                            deploy.\n"
+    "                            to the instances that missed it. Never interrupts a\n"
+    "                            running deploy.\n"
     "  -format=text              Output format: text or json.\n"
     "  -min-healthy=1            Deploy to a healthy instance only if this many\n"
     "                            others are healthy. This can shrink a batch.\n"
     "  -no-skip                  Fail instead of skipping an instance that is down,\n"
-    "                            has left or is in maintenance.\n"
+    "                            has left or is in maintenance. With -catch-up, also\n"
+    "                            wait for a healthy instance with that version.\n"
     "  -node=<name>              Deploy only to this member. Repeatable.\n"
     "  -relay-factor=0           Also relay each result through this many other\n"
     "                            members.\n"
@@ -225,7 +227,10 @@ static bool roll(struct deploy *deploy, struct span filters, struct rollout *rol
                                           progress_of(deploy)};
     if (deploy->catch_up)
         return catch_up_run(&rolling, rollout, client, error);
-    if (!rolling_query_run(&rolling, rollout, client, error)) {
+    bool has_succeeded = rolling_query_run(&rolling, rollout, client, error);
+    if (is_restricted(deploy))
+        rollout_warn_about_lost_mark(rollout, deploy->service);
+    if (!has_succeeded) {
         print_rollback(deploy, rollout);
         return false;
     }

@@ -2,7 +2,8 @@
  * (deploy_stamp.h), which inherit its stamp and its mark.
  *
  * It runs unattended on new machines, so it waits instead of guessing: for the agent to join, for
- * the reports of the instances, and for any other rollout to end. If one takes over, it starts again. */
+ * the reports of the instances, and for the rollouts that concern it (catch_up_plan.h). If one takes
+ * over, it starts again. */
 #ifndef CLI_CATCH_UP_H
 #define CLI_CATCH_UP_H
 
@@ -13,7 +14,8 @@
 bool catch_up_await_cluster(struct rpc_client *client, uint64_t timeout, struct buffer *error);
 
 /* Like rolling_query_run, but chooses the query's payload, and narrows its selection. If there is
- * nothing to do, it succeeds and leaves the rollout empty. */
+ * nothing to do, it succeeds and leaves the rollout empty. With -no-skip, it succeeds only if no
+ * selected instance on a live member lacks the last complete deploy. */
 bool catch_up_run(const struct rolling_query *rolling, struct rollout *rollout,
                   struct rpc_client *client, struct buffer *error);
 

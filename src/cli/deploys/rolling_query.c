@@ -6,6 +6,7 @@
 #include "loop.h"
 #include "release_version.h"
 #include "responders.h"
+#include "rollout_batch.h"
 #include "rollout_text.h"
 #include "rollout_warnings.h"
 #include "service_instance.h"
@@ -84,7 +85,8 @@ static bool read_list(struct driver *driver)
                                      .selected = members->states[i] == RESPONDER_PENDING,
                                      .unreachable = member->unreachable,
                                      .machine_is_failing = health.state == HEALTH_FAILING,
-                                     .stamp = release.tag.stamp};
+                                     .stamp = release.tag.stamp,
+                                     .complete = release.tag.complete};
         release_version_copy(view.version, release.version);
         if (!rollout_list(driver->rollout, member->name, view))
             return buffer_refuse(driver->error, "out of memory");
@@ -320,7 +322,7 @@ static void finish_turns(struct driver *driver)
 {
     size_t running = 0;
     for (size_t i = 0; i < driver->queried_count; i++) {
-        if (driver->queried[i]->phase < TURN_VERIFYING)
+        if (instance_is_in_turn(driver->queried[i]))
             driver->queried[running++] = driver->queried[i];
         else
             print_state(driver, "", driver->queried[i], " ");
@@ -387,7 +389,7 @@ static bool prepare(struct driver *driver)
     uint64_t *id = &driver->rollout->options.id;
     if (getrandom(id, sizeof *id, 0) != sizeof *id)
         return buffer_refuse(driver->error, "getrandom: %s", strerror(errno));
-    *id |= 1;
+    *id = rollout_make_id(driver->rollout, *id);
     if (!agent_view_refresh(&view, driver->client, RPC_ANSWER_TIMEOUT_NS, driver->error))
         return false;
     if (view.reported == MEMBER_LIST_NOT_JOINED)
@@ -447,6 +449,16 @@ static bool roll(struct driver *driver)
                          stop_signal == SIGPIPE ? ", because its output was closed" : "");
 }
 
+/* The last poll may have let a queued turn start, which only its answer can tell. */
+static void abandon_queued_turns(struct driver *driver)
+{
+    uint64_t deadline = loop_now() + POLL_TIMEOUT_NS;
+    while (!rollout_abandon_queued(driver->rollout) && loop_now() < deadline &&
+           rpc_client_failure(driver->client) != RPC_CLIENT_LOST)
+        if (!rpc_client_take(driver->client, true, IGNORED_ERROR))
+            poll(NULL, 0, STEP_MS);
+}
+
 bool rolling_query_run(const struct rolling_query *rolling, struct rollout *rollout,
                        struct rpc_client *client, struct buffer *error)
 {
@@ -462,6 +474,7 @@ bool rolling_query_run(const struct rolling_query *rolling, struct rollout *roll
         rollout_warn_about_filters(&driver.members, rolling->query, rolling->service);
         add_to_history(&driver, "started", SPAN_EMPTY);
         good = roll(&driver);
+        abandon_queued_turns(&driver);
         print_outcomes(&driver);
         rpc_client_on_record(client, NULL, NULL);
         report_failed_instances(&driver);

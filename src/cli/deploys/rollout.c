@@ -76,7 +76,7 @@ static bool is_legacy(const struct rollout_instance *instance)
 static bool is_polled(const struct rollout *rollout, const struct rollout_instance *instance)
 {
     return instance_is_alive(instance) &&
-           (instance_is_selected(instance) ||
+           (instance_is_selected(instance) || rollout->claimed_at != 0 ||
             (rollout->polls_unselected && instance->view.state == HEALTH_PASSING));
 }
 
@@ -133,6 +133,7 @@ static void wait_for(struct rollout *rollout, enum rollout_status status,
     } waits[] = {
         [ROLLOUT_AWAITS_REPORT] = {ROLLOUT_SILENT, true},
         [ROLLOUT_AWAITS_OTHER_TURN] = {ROLLOUT_OTHER_TURN_HANGS, false},
+        [ROLLOUT_AWAITS_QUEUE] = {ROLLOUT_STILL_QUEUED, false},
         [ROLLOUT_AWAITS_HANDLERS] = {ROLLOUT_NO_RESPONSE, false},
         [ROLLOUT_AWAITS_HEALTH] = {ROLLOUT_NOT_RECOVERED, false},
         [ROLLOUT_AWAITS_STEADINESS] = {ROLLOUT_NOT_VERIFIED, true},
@@ -143,10 +144,19 @@ static void wait_for(struct rollout *rollout, enum rollout_status status,
     uint64_t limit = rollout->options.timeout;
     if (waits[status].is_for_evidence)
         limit += ROLLOUT_EVIDENCE_NS + rollout->options.settle;
+    if (status == ROLLOUT_AWAITS_OTHER_TURN && turn_is_of_catch_up(subject->report.owner))
+        limit += ROLLOUT_CATCH_UP_TURN_NS;
     set_status(rollout, now - since >= limit ? waits[status].ending : status, subject);
 }
 
 /* --- reports --- */
+
+uint64_t rollout_make_id(const struct rollout *rollout, uint64_t random)
+{
+    if (!rollout_is_catch_up(rollout))
+        return random | TURN_TAKES_OVER;
+    return (random & ~TURN_TAKES_OVER) | UINT64_C(1) << 31; /* Its first rank must not be 0. */
+}
 
 /* A rank is a generation, followed by part of the ID to break ties. */
 static void outrank(struct rollout *rollout, uint64_t rank)
@@ -175,14 +185,22 @@ static void compare_reports(struct rollout *rollout, struct rollout_instance *in
     bool is_ours = report->owner == rollout->options.id;
     switch (instance->phase) {
     case TURN_PENDING:
+        /* A newcomer's catch-up can begin late in a long step, and gets its own time. */
+        if (report->running != before->running && turn_is_of_catch_up(report->owner) &&
+            rollout->step_began < instance->heard_at)
+            rollout->step_began = instance->heard_at;
         break;
     case TURN_RUNNING:
         if (has_restarted)
             set_status(rollout, ROLLOUT_AGENT_RESTARTED, instance);
         else if (is_ours && report->unhandled)
             set_status(rollout, ROLLOUT_NO_HANDLER, instance);
+        else if (!is_ours && turn_is_of_catch_up(report->owner) &&
+                 before->owner == instance->request.owner)
+            instance->request.owner = report->owner; /* It has overtaken a start that was lost. */
         break;
     case TURN_RECOVERING:
+        rollout->turns_restart_agents |= has_restarted;
         if (has_restarted || has_failed_between(before, report))
             instance->healthy_since = 0;
         break;
@@ -223,6 +241,7 @@ static void keep_earlier_release(struct rollout_instance *instance,
     release_version_copy(instance->earlier.version,
                          is_reported ? report->version : span_text(instance->view.version));
     release_version_copy(instance->earlier.complete_version, report->complete_version);
+    instance->earlier.stamp = report->stamp;
     instance->earlier.outdated = report->outdated;
 }
 
@@ -242,6 +261,8 @@ void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled
     instance->answered_at = polled_at;
     instance->unanswered_since = 0;
     instance->is_doubted = report->doubtful || report->state != HEALTH_PASSING;
+    instance->rival_rank = report->busy ? report->rank : 0;
+    instance->runs_a_turn = report->running;
     keep_reason(instance, report);
     if (!instance_is_selected(instance))
         return;
@@ -250,7 +271,8 @@ void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled
     if (instance->phase == TURN_PENDING && must_yield(rollout, report))
         set_status(rollout, ROLLOUT_SUPERSEDED, instance);
     /* A rank that was there before us is from an earlier rollout, and a new one from a later. */
-    if (report->rank > rollout->rank && instance->heard_at == 0)
+    bool has_priority = turn_is_of_catch_up(report->rank) && !rollout_is_catch_up(rollout);
+    if (report->rank > rollout->rank && (instance->heard_at == 0 || has_priority))
         outrank(rollout, report->rank);
     else if (report->rank > rollout->rank)
         set_status(rollout, ROLLOUT_SUPERSEDED, instance);
@@ -280,6 +302,17 @@ static uint64_t choose_stamp(const struct rollout *rollout)
     return deploy_stamp_next(rollout->options.unix_ms, highest);
 }
 
+/* A strict instance is failing while it is outdated and just after its catch-up, which hides that
+ * it is on standby. */
+static bool is_replica(const struct rollout *rollout, const struct rollout_instance *instance)
+{
+    const struct turn_report *report = &instance->report;
+    if (instance->view.state != HEALTH_FAILING)
+        return instance->view.state == HEALTH_STANDBY;
+    return !report->primary &&
+           (report->outdated || rollout_is_catch_up(rollout) || turn_is_of_catch_up(report->owner));
+}
+
 static void begin_turn(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
 {
     if (rollout->turns == 0 && rollout->options.is_deploy)
@@ -287,6 +320,7 @@ static void begin_turn(struct rollout *rollout, struct rollout_instance *instanc
     instance->phase = TURN_RUNNING;
     instance->began_at = now;
     instance->before = instance->view;
+    instance->may_stand_by = is_replica(rollout, instance);
     instance->holds_next_turn = rollout->options.has_settle || rollout->verified_at == 0;
     instance->request = (struct turn_request){.rollout = rollout->options.id,
                                               .agent = instance->report.agent,
@@ -306,12 +340,25 @@ struct rollout_instance *rollout_awaited(const struct rollout *rollout, struct s
     return instance && instance->phase == TURN_RUNNING ? instance : NULL;
 }
 
+/* Before the first instance is verified, the release itself may be what shuts machines down. */
+static bool tolerates_shutdowns(const struct rollout *rollout)
+{
+    return rollout->options.is_deploy && rollout->verified_at != 0;
+}
+
+/* For an instance in its turn, whose service is drained in any case. */
+static bool is_shutting_down(const struct rollout *rollout, const struct rollout_instance *instance)
+{
+    return tolerates_shutdowns(rollout) && !rollout->turns_restart_agents &&
+           instance->report.machine_drained && instance->view.presence != PRESENCE_DOWN;
+}
+
 void rollout_answered(struct rollout *rollout, struct rollout_instance *instance, uint8_t status)
 {
     instance->phase = TURN_RECOVERING;
     instance->exit_status = status;
     instance->polled_at = 0;
-    if (status != 0)
+    if (status != 0 && !is_shutting_down(rollout, instance))
         set_status(rollout, ROLLOUT_HANDLER_FAILED, instance);
 }
 
@@ -326,16 +373,65 @@ static bool is_recovered(const struct rollout_instance *instance)
 {
     return instance_is_alive(instance) && is_consistent(instance) &&
            (instance->view.state == HEALTH_PASSING ||
-            (instance->view.state == HEALTH_STANDBY && instance->before.state == HEALTH_STANDBY));
+            (instance->view.state == HEALTH_STANDBY && instance->may_stand_by));
+}
+
+static void cancel_turn(struct rollout *rollout, struct rollout_instance *instance)
+{
+    instance->phase = TURN_PENDING;
+    instance->exit_status = 0;
+    instance->healthy_since = 0;
+    rollout->running--;
+    rollout->turns--;
+}
+
+static bool is_queued(const struct rollout *rollout, const struct rollout_instance *instance)
+{
+    return instance->phase == TURN_RUNNING && instance->report.queued &&
+           instance->report.owner == rollout->options.id;
+}
+
+bool rollout_abandon_queued(struct rollout *rollout)
+{
+    bool is_certain = true;
+    for (size_t i = 0; i < rollout->count; i++) {
+        struct rollout_instance *instance = rollout->instances[i];
+        if (!is_queued(rollout, instance) || instance->failure)
+            continue;
+        if (instance->heard_at == instance->polled_at)
+            cancel_turn(rollout, instance);
+        else
+            is_certain = false;
+    }
+    return is_certain;
+}
+
+static void follow_handlers(struct rollout *rollout, struct rollout_instance *instance,
+                            uint64_t now)
+{
+    if (!instance_is_alive(instance) && instance->view.presence != PRESENCE_GONE)
+        set_status(rollout, ROLLOUT_LOST_IN_TURN, instance);
+    else if (is_queued(rollout, instance))
+        wait_for(rollout, ROLLOUT_AWAITS_QUEUE, instance, now);
+    else
+        wait_for(rollout, ROLLOUT_AWAITS_HANDLERS, instance, now);
 }
 
 static void follow_turn(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
 {
+    if (is_shutting_down(rollout, instance) && !instance_is_alive(instance)) {
+        cancel_turn(rollout, instance); /* It is skipped, as if it had left a moment earlier. */
+        rollout->step_began = rollout->fresh_from = now;
+        return;
+    }
     if (instance->phase == TURN_RUNNING) {
-        if (!instance_is_alive(instance) && instance->view.presence != PRESENCE_GONE)
-            set_status(rollout, ROLLOUT_LOST_IN_TURN, instance);
-        else
-            wait_for(rollout, ROLLOUT_AWAITS_HANDLERS, instance, now);
+        follow_handlers(rollout, instance, now);
+        return;
+    }
+    /* A shutdown kills the script before the agent leaves. Only that leave excuses the failure. */
+    if (instance->exit_status != 0 && (!is_shutting_down(rollout, instance) ||
+                                       now - instance->began_at >= rollout->options.timeout)) {
+        set_status(rollout, ROLLOUT_HANDLER_FAILED, instance);
         return;
     }
     if (!is_recovered(instance)) {
@@ -382,17 +478,26 @@ static void verify(struct rollout *rollout, struct rollout_instance *instance, u
     }
 }
 
+static void note_departure(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
+{
+    if (instance->left_at == 0)
+        instance->left_at = now;
+    if (instance->is_retiring && tolerates_shutdowns(rollout))
+        return;
+    if (rollout->departed && rollout->departed != instance && !instance_is_alive(rollout->departed))
+        set_status(rollout, ROLLOUT_DEPARTED, instance);
+    rollout->departed = instance;
+}
+
 static void watch_finished(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
 {
+    if (instance->view.presence != PRESENCE_GONE) /* A member that is reaped has no tags. */
+        instance->is_retiring = instance->view.state == HEALTH_MAINTENANCE ||
+                                instance->report.state == HEALTH_MAINTENANCE;
     if (instance->view.presence == PRESENCE_DOWN) {
         set_status(rollout, ROLLOUT_DOWN_LATER, instance);
     } else if (!instance_is_alive(instance)) {
-        if (rollout->departed && rollout->departed != instance &&
-            !instance_is_alive(rollout->departed))
-            set_status(rollout, ROLLOUT_DEPARTED, instance);
-        rollout->departed = instance;
-        if (instance->left_at == 0)
-            instance->left_at = now;
+        note_departure(rollout, instance, now);
     } else if (is_legacy(instance) && instance->view.state == HEALTH_FAILING) {
         set_status(rollout, ROLLOUT_FAILED_LATER, instance);
     } else if (instance->phase == TURN_VERIFYING) {
@@ -470,6 +575,32 @@ static bool must_wait(struct rollout *rollout, const struct rollout_instance *ne
     return doubted || silent || unconfirmed;
 }
 
+/* Mutual exclusion between catch-ups, as in Dekker's algorithm. Each first has its own instance
+ * report it as busy, and only then polls the others, so at least one of two sees the other. The one
+ * with the lower rank gives way. Returns whether the turn has to wait, and if so, sets the status. */
+static bool must_wait_for_rivals(struct rollout *rollout, struct rollout_instance *next,
+                                 uint64_t now)
+{
+    if (now >= next->heard_at + TURN_BUSY_NS) {
+        wait_for(rollout, ROLLOUT_AWAITS_REPORT, next, now);
+        return true;
+    }
+    if (rollout->claimed_at == 0)
+        rollout->claimed_at = now;
+    struct rollout_instance *other = batch_find_contested(rollout);
+    if (!other)
+        return false;
+    if (other->answered_at < rollout->claimed_at) {
+        wait_for(rollout, ROLLOUT_AWAITS_REPORT, other, now);
+    } else if (turn_is_of_catch_up(other->rival_rank) && other->rival_rank < rollout->rank) {
+        set_status(rollout, ROLLOUT_AWAITS_OTHER_TURN, other);
+        rollout->step_began = now; /* That catch-up has time limits of its own. */
+    } else {
+        set_status(rollout, ROLLOUT_SUPERSEDED, other);
+    }
+    return true;
+}
+
 static struct rollout_instance *find_skipped(const struct rollout *rollout)
 {
     for (size_t i = 0; i < rollout->count; i++)
@@ -481,7 +612,12 @@ static struct rollout_instance *find_skipped(const struct rollout *rollout)
 static void take_next_step(struct rollout *rollout, uint64_t now)
 {
     struct rollout_instance *next = batch_choose_next(rollout);
+    bool needs_exclusion = next && batch_needs_exclusion(rollout, next);
+    if (!needs_exclusion || now >= next->heard_at + TURN_BUSY_NS)
+        rollout->claimed_at = 0;
     if (must_wait(rollout, next, now))
+        return;
+    if (needs_exclusion && must_wait_for_rivals(rollout, next, now))
         return;
     struct rollout_instance *skipped = find_skipped(rollout);
     if (skipped && rollout->options.no_skip)
@@ -504,7 +640,8 @@ static struct rollout_instance *fill_batch(struct rollout *rollout, uint64_t now
 {
     struct rollout_instance *next = rollout->batch.vacancies ? batch_choose_next(rollout) : NULL;
     if (!next || batch_group_of(next) != rollout->batch.group || needs_report(rollout, next) ||
-        next->report.running || !batch_can_spare(rollout, next)) {
+        next->report.running || !batch_can_spare(rollout, next) ||
+        (batch_needs_exclusion(rollout, next) && rollout->claimed_at == 0)) {
         rollout->batch.vacancies = 0;
         return NULL;
     }
@@ -643,7 +780,10 @@ bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query
 {
     if (rollout->step_began == 0) {
         rollout->step_began = rollout->fresh_from = now;
-        outrank(rollout, 0);
+        /* A catch-up starts below all others, because raising a rank restarts the trials. */
+        rollout->rank = (uint32_t)rollout->options.id;
+        if (!rollout_is_catch_up(rollout))
+            outrank(rollout, 0);
     }
     if (rollout_has_ended(rollout))
         return false;

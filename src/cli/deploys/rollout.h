@@ -17,7 +17,8 @@
  *    every instance.
  * 3. Once an instance has finished its turn, any failure of it or of its machine stops the rollout.
  *    Within its turn, it may restart or reboot. One finished instance may leave, as in a scale-in. A
- *    second cannot be told from a bad release, and stops the rollout.
+ *    second cannot be told from a bad release, and stops the rollout. But once a deploy has verified
+ *    an instance, any number may drain and then leave, even within their turns.
  * 4. No turn starts while one of an earlier rollout is running on a selected instance. Of two
  *    overlapping rollouts, the later one takes over, and neither succeeds once the other has
  *    overwritten its work. Rollouts over disjoint selections run side by side.
@@ -41,6 +42,8 @@
  *
  * A *catch-up* (catch_up.h) is the exception to promise 4: it never takes over. It ends as superseded
  * if another rollout is at work on an instance that it has selected, or has already updated one.
+ * Any other rollout outranks it again, even one that had stalled. It drains a serving instance only
+ * while no other rollout is at work on any instance.
  *
  * A *legacy* agent (HashiCorp Serf, or cserf before 0.7.0) answers a poll with a mere ack. Its
  * instance is judged by its tags and the clock, and is queried only once. */
@@ -61,6 +64,9 @@
 #define ROLLOUT_EVIDENCE_NS NANOSECONDS_PER_MINUTE
 /* How long a rollout waits for an answer from an instance that gets no turn. */
 #define ROLLOUT_SILENCE_NS (15 * NANOSECONDS_PER_S)
+/* How much longer than the timeout a rollout waits for the turn of a catch-up, which nobody has
+ * started with that timeout in mind. */
+#define ROLLOUT_CATCH_UP_TURN_NS (5 * NANOSECONDS_PER_MINUTE)
 
 enum { ROLLOUT_POLL_TARGETS_MAX = 16, ROLLOUT_POLL_NAMES_SIZE = 400 }; /* for one query */
 
@@ -70,12 +76,12 @@ enum { ROLLOUT_BATCH_MAX = 100 };
 
 /* Times are in nanoseconds, on a monotonic clock that is past 0. */
 struct rollout_options {
-    uint64_t id;      /* random, and not 0 */
+    uint64_t id;      /* from rollout_make_id */
     uint64_t timeout; /* for the handlers and the recovery of one instance together */
     uint64_t settle;  /* with `has_settle`, replaces the trial, and applies to every turn */
     uint64_t min_healthy;
     uint64_t batch; /* a number of instances, or with `batch_is_percent` up to 100; 0 means 1 */
-    bool batch_is_percent, has_settle, no_skip;
+    bool batch_is_percent, has_settle, has_min_healthy, no_skip;
     bool is_deploy;           /* its turns carry a stamp */
     uint64_t unix_ms;         /* for a deploy: the time of its start */
     uint64_t inherited_stamp; /* for a catch-up: that of the complete deploy; otherwise 0 */
@@ -91,12 +97,14 @@ struct instance_view {
     bool selected, unreachable;
     bool machine_is_failing; /* by its `health` tag, whatever the tag of the service says */
     uint64_t stamp;
+    bool complete;
     char version[RELEASE_VERSION_SIZE_MAX + 1]; /* empty if it is unknown */
 };
 
 /* What an instance had before its turn. The versions are as in struct turn_report. */
 struct earlier_release {
     char version[RELEASE_VERSION_SIZE_MAX + 1], complete_version[RELEASE_VERSION_SIZE_MAX + 1];
+    uint64_t stamp;
     bool outdated;
 };
 
@@ -112,6 +120,7 @@ enum turn_phase {
 enum rollout_status {
     ROLLOUT_AWAITS_REPORT,
     ROLLOUT_AWAITS_OTHER_TURN,
+    ROLLOUT_AWAITS_QUEUE, /* other handlers run before those of the turn */
     ROLLOUT_AWAITS_HANDLERS,
     ROLLOUT_AWAITS_HEALTH,
     ROLLOUT_AWAITS_STEADINESS,
@@ -123,6 +132,7 @@ enum rollout_status {
     ROLLOUT_TOO_FEW_HEALTHY,
     ROLLOUT_SUPERSEDED,
     ROLLOUT_OTHER_TURN_HANGS,
+    ROLLOUT_STILL_QUEUED,
     ROLLOUT_SILENT,
     ROLLOUT_STILL_DOUBTED,
     /* The rest are failures of the subject. */
@@ -158,10 +168,14 @@ struct rollout_instance {
     uint64_t cleared_at;       /* likewise, for the last report without a failed run of a check */
     uint64_t healthy_since;    /* after the handlers, or 0; also numbers the trial */
     uint64_t left_at;          /* after its turn, or 0 */
+    uint64_t rival_rank;       /* of another rollout that is polling it, or 0 */
+    bool runs_a_turn;          /* by its last answer, even if it is not selected */
     uint8_t exit_status;       /* of its handlers */
     bool holds_next_turn;      /* until it is verified */
     bool is_doubted;           /* its last answer was not one of a perfectly healthy instance */
     bool is_newcomer;          /* it has not been available all along, and may still be booting */
+    bool may_stand_by;         /* after its turn, because it is a replica */
+    bool is_retiring;          /* it is drained after its turn, so that it may leave */
     bool has_acked;            /* the query of its turn; set by the driver */
 };
 
@@ -184,13 +198,19 @@ struct rollout {
         size_t vacancies; /* turns that may still join it */
         enum batch_group group;
     } batch;
-    bool polls_unselected; /* because -min-healthy depends on them */
-    uint64_t step_began;   /* the wait between two batches */
-    uint64_t fresh_from;   /* the next step needs reports from this time on */
-    uint64_t verified_at;  /* the last time that an instance was verified, or 0 */
+    bool polls_unselected;     /* because -min-healthy depends on them */
+    bool turns_restart_agents; /* as when the release reboots its machine */
+    uint64_t
+        claimed_at; /* since when other catch-ups can see this one on its next instance, or 0 */
+    uint64_t step_began;  /* the wait between two batches */
+    uint64_t fresh_from;  /* the next step needs reports from this time on */
+    uint64_t verified_at; /* the last time that an instance was verified, or 0 */
     uint64_t polled_at;
     struct rollout_instance *departed; /* the last one that has left after its turn */
 };
+
+/* Returns the ID for a rollout whose other options are set. */
+uint64_t rollout_make_id(const struct rollout *rollout, uint64_t random);
 
 void rollout_fini(struct rollout *rollout);
 
@@ -223,6 +243,10 @@ struct rollout_query {
 
 /* Updates `status`, and returns true if there is a query to send. Call it many times a second. */
 bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query *query);
+
+/* After the last rollout_advance, makes the instances untouched whose turns are still queued, since
+ * their agents will drop those. Returns false while one of them has yet to answer its last poll. */
+bool rollout_abandon_queued(struct rollout *rollout);
 
 static inline bool rollout_has_ended(const struct rollout *rollout)
 {

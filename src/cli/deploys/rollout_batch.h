@@ -31,7 +31,8 @@ static inline bool instance_is_silent(const struct rollout_instance *instance)
 }
 
 /* Returns the untouched instance in the worst state, among equals the first by name, or NULL.
- * Newcomers come after all others, and the healthy ones among them first. */
+ * Newcomers come after all others, and the healthy ones among them first, but an outdated
+ * newcomer comes before all others. */
 struct rollout_instance *batch_choose_next(const struct rollout *rollout);
 
 enum batch_group batch_group_of(const struct rollout_instance *instance);
@@ -54,5 +55,16 @@ struct rollout_instance *batch_find_doubted(const struct rollout *rollout,
  * NULL if there is none, or a full batch can do without. */
 struct rollout_instance *batch_find_unconfirmed(const struct rollout *rollout,
                                                 const struct rollout_instance *next);
+
+/* Returns whether the turn of `next` must not overlap with the work of any other rollout. */
+static inline bool batch_needs_exclusion(const struct rollout *rollout,
+                                         const struct rollout_instance *next)
+{
+    return rollout_is_catch_up(rollout) && next->view.state < HEALTH_FAILING;
+}
+
+/* Returns an unselected instance on which another rollout is at work, or that has not said otherwise
+ * since `claimed_at`, or NULL. Of several, it is the one whose rollout has the highest rank. */
+struct rollout_instance *batch_find_contested(const struct rollout *rollout);
 
 #endif

@@ -30,6 +30,7 @@ struct rollout_options rollout_flags_options(const struct rollout_flags *flags, 
         .settle = (uint64_t)flags->settle,
         .min_healthy = (uint64_t)flags->min_healthy,
         .has_settle = flags->has_settle,
+        .has_min_healthy = flags->has_min_healthy,
         .no_skip = flags->no_skip,
     };
     if (flags->batch)

@@ -6,6 +6,8 @@
 #include "release_version.h"
 #include "rollout_batch.h"
 
+#define CONCURRENCY_ADVICE "to run several at once, raise handler_concurrency there"
+
 /* These are also the keys in the JSON. */
 static const char *const outcome_names[OUTCOME_NONE] = {"Done", "Failed", "Unverified", "Skipped",
                                                         "Untouched"};
@@ -27,9 +29,8 @@ const char *rollout_phrase(const struct rollout_instance *instance)
 
 static bool is_out_of_discovery(const struct rollout_instance *instance)
 {
-    bool was_standby = instance->before.state == HEALTH_STANDBY;
     return instance->view.presence != PRESENCE_ALIVE ||
-           instance->view.state > (was_standby ? HEALTH_STANDBY : HEALTH_PASSING);
+           instance->view.state > (instance->may_stand_by ? HEALTH_STANDBY : HEALTH_PASSING);
 }
 
 static bool append_verification(struct buffer *out, const struct rollout *rollout, const char *name)
@@ -95,6 +96,16 @@ static bool append_sentence(struct buffer *out, const struct rollout *rollout,
         return buffer_printf(out, "Waiting for a report from the agent on %s", name);
     case ROLLOUT_AWAITS_OTHER_TURN:
         return buffer_printf(out, "Waiting for the turn of an earlier rollout to end on %s", name);
+    case ROLLOUT_AWAITS_QUEUE:
+        return buffer_printf(out,
+                             "Waiting for other handlers to finish on %s, such as another "
+                             "service's deploy; " CONCURRENCY_ADVICE,
+                             name);
+    case ROLLOUT_STILL_QUEUED:
+        return buffer_printf(out,
+                             "the turn of %s did not start within %s (-timeout), because other "
+                             "handlers were running; " CONCURRENCY_ADVICE,
+                             name, timeout);
     case ROLLOUT_AWAITS_HANDLERS:
         return append_handler_wait(out, rollout, name);
     case ROLLOUT_AWAITS_HEALTH:

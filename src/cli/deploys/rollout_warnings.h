@@ -28,4 +28,8 @@ void rollout_warn_about_weak_checks(const struct rollout *rollout, const char *s
 /* After a deploy, warns about the instances that are done, but do not publish their version. */
 void rollout_warn_about_versions(const struct rollout *rollout);
 
+/* After a deploy with -node or -tag, warns if it has replaced the last complete release on every
+ * live instance that had its mark. */
+void rollout_warn_about_lost_mark(const struct rollout *rollout, const char *service);
+
 #endif

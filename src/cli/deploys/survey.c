@@ -7,7 +7,7 @@
 
 #define ANSWER_TIMEOUT_NS (2 * NANOSECONDS_PER_S)
 
-enum { SURVEY_ID = 2 }; /* The IDs of rollouts are odd. */
+enum { SURVEY_ID = 2 }; /* rollout_make_id never returns it */
 
 struct group {
     struct surveyed_instance *instances[ROLLOUT_POLL_TARGETS_MAX];

@@ -130,7 +130,7 @@ void world_restart_agent(struct world *world, struct machine *machine)
     machine->record = (struct turn_record){.agent = machine->record.agent + 1};
     machine->has_query = machine->has_answer = false;
     machine->trial = (struct check_trial){0};
-    machine->failed_at = 0;
+    machine->failed_at = machine->busy_until = 0;
     restart_check(machine);
 }
 
@@ -180,8 +180,10 @@ static void end_handler(struct world *world, struct machine *machine)
     machine->has_answer = machine->has_query;
     machine->strikes_at =
         world->now + (release == RELEASE_REBOOTS ? SECONDS(1) : machine->deployed->delay);
-    if (release != RELEASE_FAILS)
+    if (release != RELEASE_FAILS) {
         last_visit(world, machine)->succeeded_at = world->now;
+        machine->stamp = machine->deployed->rollout.stamp;
+    }
     if (!world->keeps_schedule || !machine->passing)
         restart_check(machine);
     send_answer(world, machine);
@@ -238,9 +240,21 @@ static void step_machine(struct world *world, struct machine *machine)
 
 /* --- the protocol --- */
 
-static struct turn_report answer_poll(struct world *world, struct machine *machine,
-                                      const struct turn_request *request)
+static bool is_busy(const struct world *world, const struct machine *machine,
+                    const struct turn_request *request)
 {
+    return request->rollout != machine->busy_rollout && world->now < machine->busy_until;
+}
+
+static struct turn_report answer_poll(struct world *world, struct machine *machine,
+                                      struct turn_request *request)
+{
+    if (request->yields && is_busy(world, machine, request))
+        request->rank = request->trial = 0;
+    if (request->rank > machine->record.rank)
+        machine->busy_rollout = request->rollout;
+    if (request->rollout == machine->busy_rollout)
+        machine->busy_until = world->now + TURN_BUSY_NS;
     if (turn_record_poll(&machine->record, request))
         check_trial_start(&machine->trial, world->now, world->check_interval, world->threshold);
     machine->next_run = check_trial_next_run(&machine->trial, world->now, machine->next_run);
@@ -254,6 +268,9 @@ static struct turn_report answer_poll(struct world *world, struct machine *machi
                                 .failure = machine->failed_at,
                                 .state = (uint8_t)state_of(machine),
                                 .running = machine->is_drained,
+                                .busy = is_busy(world, machine, request),
+                                .stamp = machine->stamp,
+                                .machine_drained = machine->in_maintenance,
                                 .passed = machine->trial.remaining == 0,
                                 .doubtful = !machine->passing || machine->opposite_results > 0};
 }
@@ -351,6 +368,6 @@ void world_step(struct world *world)
         deliver(world, packet);
     }
     for (struct pipeline *each = world->pipelines; each < world->pipelines + PIPELINES; each++)
-        if (each->start_at && world->now >= each->start_at && !each->ended_at)
+        if (each->start_at && world->now >= each->start_at && !each->ended_at && !each->is_stalled)
             step_pipeline(world, each);
 }

@@ -49,6 +49,7 @@ struct pipeline {
     uint64_t handler_time, delay;
     size_t first, end; /* the selected machines */
     uint64_t start_at, ended_at;
+    bool is_stalled;
     unsigned batches;
     struct visit visits[MACHINES_MAX];
 };
@@ -63,6 +64,8 @@ struct machine {
     uint64_t down_since, up_at, boots;
     struct instance_view listed;
     struct turn_record record;
+    uint64_t stamp;
+    uint64_t busy_rollout, busy_until; /* the one with the highest rank */
 
     struct pipeline *deployed; /* whose handler ran last */
     uint64_t handler_ends_at, strikes_at;

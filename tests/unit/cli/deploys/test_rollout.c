@@ -557,6 +557,163 @@ TEST(an_instance_that_starts_failing_before_its_turn_still_goes_next)
     assert_int_equal(pipeline->visits[3].batch, 2);
 }
 
+/* --- shutdowns --- */
+
+enum departure { DRAINS_AND_LEAVES, ONLY_LEAVES, DRAINS_AND_CRASHES, DEPARTURES };
+
+static void depart(struct world *world, size_t index, enum departure departure)
+{
+    struct machine *machine = &world->machines[index];
+    machine->in_maintenance = departure != ONLY_LEAVES;
+    run_for(world, SECONDS(2));
+    if (departure == DRAINS_AND_CRASHES)
+        world_power_off(world, machine, SECONDS(1000));
+    else
+        machine->has_left = true;
+}
+
+TEST(any_number_may_drain_and_leave_after_their_turns_but_none_may_crash)
+{
+    static const enum rollout_status endings[] = {ROLLOUT_SUCCEEDED, ROLLOUT_DEPARTED,
+                                                  ROLLOUT_DOWN_LATER};
+    for (enum departure departure = 0; departure < DEPARTURES; departure++) {
+        WORLD(5);
+        pipeline->rollout.options.is_deploy = true;
+        run_until(world, &pipeline->visits[4].began_at);
+        for (size_t i = 0; i < 4; i++)
+            depart(world, i, departure);
+        assert_ends(world, endings[departure], 5);
+    }
+}
+
+TEST(a_release_that_shuts_every_machine_down_in_good_order_stops_at_the_second)
+{
+    WORLD(5);
+    pipeline->rollout.options.is_deploy = true;
+    for (size_t i = 0; i < 2; i++) {
+        run_until(world, &pipeline->visits[i].finished_at);
+        depart(world, i, DRAINS_AND_LEAVES);
+    }
+    assert_ends(world, ROLLOUT_DEPARTED, 2);
+}
+
+TEST(a_machine_that_shuts_down_in_its_turn_is_skipped_unless_it_is_the_first)
+{
+    for (enum departure departure = 0; departure < DEPARTURES; departure++)
+        for (size_t index = 0; index < 2; index++) {
+            WORLD(4);
+            pipeline->rollout.options.is_deploy = true;
+            run_until(world, &world->machines[index].handler_ends_at);
+            depart(world, index, departure);
+            bool is_skipped = departure == DRAINS_AND_LEAVES && index > 0;
+            assert_ends(world, is_skipped ? ROLLOUT_SUCCEEDED : ROLLOUT_LOST_IN_TURN,
+                        is_skipped ? 3 : index + 1);
+            assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_SKIPPED), is_skipped);
+        }
+}
+
+TEST(a_script_that_fails_on_a_drained_machine_is_excused_only_by_a_leave)
+{
+    for (int leaves = 0; leaves < 2; leaves++) {
+        WORLD(4);
+        struct machine *machine = &world->machines[1];
+        pipeline->rollout.options.is_deploy = true;
+        run_until(world, &machine->handler_ends_at);
+        machine->in_maintenance = machine->rejects_release = true;
+        run_for(world, 2 * pipeline->handler_time);
+        machine->has_left = leaves;
+        assert_ends(world, leaves ? ROLLOUT_SUCCEEDED : ROLLOUT_HANDLER_FAILED, leaves ? 3 : 2);
+    }
+}
+
+TEST(a_release_that_reboots_its_machines_is_not_taken_for_a_scale_in)
+{
+    WORLD(4);
+    pipeline->rollout.options.is_deploy = true;
+    pipeline->release = RELEASE_REBOOTS;
+    run_until(world, &world->machines[1].handler_ends_at);
+    depart(world, 1, DRAINS_AND_LEAVES);
+    assert_ends(world, ROLLOUT_LOST_IN_TURN, 2);
+}
+
+/* --- catch-ups --- */
+
+static void make_catch_up(struct pipeline *pipeline, size_t machine, uint64_t start_at)
+{
+    struct rollout_options *options = &pipeline->rollout.options;
+    options->is_deploy = true;
+    options->inherited_stamp = 1;
+    options->id = rollout_make_id(&pipeline->rollout, options->id);
+    pipeline->first = machine;
+    pipeline->end = machine + 1;
+    pipeline->start_at = start_at;
+}
+
+TEST(simultaneous_catch_ups_overlap_only_on_instances_that_are_out_of_discovery)
+{
+    for (uint64_t seed = 0; seed < 400; seed++) {
+        SCOPED(world_free) struct world *world = world_new(seed, 4);
+        struct pipeline *both = world->pipelines;
+        bool are_serving = seed % 4 != 0, have_overlapped = false;
+        world->loss_percent = seed % 2 ? 10 : 0;
+        for (size_t i = 0; i < 2; i++) {
+            world->machines[i].is_broken = !are_serving;
+            make_catch_up(&both[i], i,
+                          world->now + SECONDS(3) + random_below(&world->random, LATENCY_MAX_NS));
+        }
+        while (!both[0].ended_at || !both[1].ended_at) {
+            world_step(world);
+            have_overlapped |= world->machines[0].is_drained && world->machines[1].is_drained;
+        }
+        assert_int_equal(have_overlapped, !are_serving);
+        assert_true(both[0].rollout.status == ROLLOUT_SUCCEEDED ||
+                    both[1].rollout.status == ROLLOUT_SUCCEEDED);
+    }
+}
+
+/* The deploy stalls for long enough to look dead, and the catch-up takes longer than its timeout. */
+TEST(a_catch_up_at_any_moment_neither_stops_a_deploy_nor_undoes_it)
+{
+    size_t overtakes = 0;
+    for (uint64_t seed = 0; seed < 1000; seed++) {
+        SCOPED(world_free) struct world *world = world_new(seed, 3);
+        struct pipeline *deploy = world->pipelines, *catch_up = deploy + 1;
+        struct machine *machine = &world->machines[seed % 3];
+        uint64_t stall_at = world->now + random_below(&world->random, SECONDS(50));
+        world->loss_percent = seed % 2 ? 10 : 0;
+        deploy->start_at = world->now + SECONDS(10);
+        deploy->rollout.options.is_deploy = true;
+        deploy->rollout.options.unix_ms = 2;
+        deploy->rollout.options.timeout = SECONDS(60);
+        make_catch_up(catch_up, seed % 3, stall_at + random_below(&world->random, SECONDS(8)));
+        catch_up->handler_time = SECONDS(seed % 2 ? 5 : 200);
+        while (!deploy->ended_at || !catch_up->ended_at) {
+            deploy->is_stalled = world->now >= stall_at && world->now < stall_at + SECONDS(6);
+            world_step(world);
+        }
+        assert_int_equal(deploy->rollout.status, ROLLOUT_SUCCEEDED);
+        assert_ptr_equal(machine->deployed, deploy);
+        assert_int_equal(deploy->visits[seed % 3].runs, 1);
+        overtakes += catch_up->visits[seed % 3].began_at > deploy->start_at;
+    }
+    assert_true(overtakes > 0);
+}
+
+TEST(a_newcomer_may_be_catching_up_late_in_a_long_settle)
+{
+    WORLD(3);
+    struct machine *newcomer = &world->machines[0];
+    pipeline->rollout.options.has_settle = newcomer->has_left = true;
+    pipeline->rollout.options.settle = SECONDS(900);
+    run_for(world, SECONDS(800));
+    newcomer->has_left = false;
+    newcomer->is_drained = true;
+    newcomer->record.owner = 4;
+    run_for(world, SECONDS(10));
+    newcomer->is_drained = false;
+    assert_ends(world, ROLLOUT_SUCCEEDED, 3);
+}
+
 /* Returns whether a rollout gives way on this report, which arrives before the instance's turn. */
 static bool yields_to(struct turn_report report, uint64_t inherited_stamp)
 {
