@@ -117,8 +117,10 @@ def test_only_a_lasting_crash_loop_raises_an_alert(tmp_path, outages, fires):
     check_alerts(tmp_path, inputs, ['alertname="SerfCheckFlapping", service="web"'] * fires)
 
 
-@pytest.mark.parametrize("outdated, fires", [(1, True), ("0x9 1x2 0x20", False), (0, False)],
-                         ids=["lasting", "caught up", "never"])
+@pytest.mark.parametrize("outdated, fires", [
+    (1, True), ("0x9 1x5 0x20", True), ("4 0 " * 15, True), ("4 4 0 0 " * 8, True),
+    ("0x9 1x2 0x20", False), ("0x9 4 3 2 1 0x20", False), ("0x9 1 0 0 1 0x20", False), (0, False),
+], ids=["lasting", "five minutes", "swapping", "swapping slowly", "caught up", "caught up in turn", "two new machines", "never"])
 def test_an_instance_that_stays_outdated_raises_an_alert(tmp_path, outdated, fires):
     inputs = on_all_pods("serf_service_outdated_instances", outdated, service="serf-http", exported_service="web")
     check_alerts(tmp_path, inputs, ['alertname="SerfInstanceOutdated", service="web"'] * fires)

@@ -145,10 +145,15 @@ groups:
           summary: Service {{ $labels.service }} of {{ $labels.namespace }}/{{ $labels.job }} has no healthy instance.
           description: Its instances fail their checks, or their members are gone. `serf status -all` says which.
       # A new machine is outdated until its catch-up has begun.
+      # No instance counts as outdated while the current ones are failing, so under overload the
+      # count keeps dropping to zero. From the second such drop on, the rule bridges the gaps.
       - alert: SerfInstanceOutdated
         expr: >-
           max by (namespace, job, service) (label_replace(
-          serf_service_outdated_instances, "service", "$1", "exported_service", "(.+)")) > 0
+          serf_service_outdated_instances > 0
+          or (max_over_time(serf_service_outdated_instances[3m])
+          and resets((serf_service_outdated_instances > bool 0)[10m:15s]) > 1),
+          "service", "$1", "exported_service", "(.+)")) > 0
         for: 5m
         labels:
           severity: warning
