@@ -6,12 +6,11 @@
 #include "files.h"
 #include "handler_event.h"
 #include "rpc_server.h"
-#include "turn_record.h"
+#include "service_turns.h"
 #include "utf8.h"
 #include "view_health.h"
 #include "words.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -19,43 +18,6 @@
 enum { REASON_BUFFER_SIZE = 8192 }; /* for the whole text, which is then shortened */
 
 #define CLIENT_POLL_INTERVAL_NS (200 * NANOSECONDS_PER_MS)
-
-struct contender {
-    uint64_t rollout;
-    char member[TURN_RIVAL_SIZE_MAX + 1];
-    bool has_noticed; /* it has polled since it was displaced, so it had not ended */
-};
-
-/* There is one for each local service that a rollout has polled, so peers cannot add to them. */
-struct service_turns {
-    struct service_turns *next;
-    struct agent *agent;
-    char service[SERVICE_NAME_SIZE_MAX + 1];
-    struct turn_record record;
-    uint64_t machine;
-    uint64_t trial_began;        /* the first trial of a rollout, since a failure can restart it */
-    bool failed_trial;           /* see struct turn_report */
-    uint32_t query;              /* of the last turn, or 0 */
-    struct handler_event *event; /* reference held, if scripts decide that turn */
-    bool is_named_by_client;     /* unlike `serf monitor`, such a client is at work on it */
-    struct contender highest, displaced; /* the rollout with the highest rank, and the one before */
-    uint64_t busy_until;                 /* the former counts as running */
-
-    /* For a turn whose scripts have not started. */
-    bool is_queued;
-    bool needs_poll; /* its rollout has been told that, and may have given up */
-    uint64_t previous_owner;
-    struct loop_timer queue_timer; /* withdraws it when the rollout stops polling */
-
-    /* For a deploy. */
-    bool replaces_release;
-    bool is_erasing; /* the handlers wait while the old version is being removed from disk */
-    bool is_installing;
-    struct installation installation;
-    struct effect postponed;        /* its query meanwhile, if a client decides the turn */
-    struct buffer postponed_texts;  /* what that points into; otherwise empty */
-    struct loop_timer client_timer; /* notices a client's response, even if the rollout has died */
-};
 
 /* Returns part of the ID that the kernel draws at each boot, or 0. */
 static uint64_t read_boot_id(void)
@@ -102,88 +64,6 @@ static void follow_client(void *context)
         finish_deploy(turns, serf_query_deadline(serf, turns->query) != 0);
 }
 
-/* --- queued turns ---
- *
- * A turn can wait for minutes behind other handlers, so it changes nothing until its scripts are
- * due, and is withdrawn if its rollout has ended by then. */
-
-/* To a rollout that is still running, this looks like a lost start, which it sends again. */
-static void withdraw_turn(void *context)
-{
-    struct service_turns *turns = context;
-    if (!turns->is_queued)
-        return;
-    event_handlers_admit(turns->agent->handlers, turns->event, false);
-    handler_event_release(turns->event);
-    turns->event = NULL;
-    turns->query = 0;
-    turns->is_queued = false;
-    turns->record.owner = turns->previous_owner;
-}
-
-static void erase_version(struct service_turns *turns, node_done *done)
-{
-    turns->is_installing = turns->is_erasing = true;
-    local_releases_begin(&turns->agent->releases, span_text(turns->service), done, turns);
-}
-
-/* A full disk must not prevent a deploy, so the outcome makes no difference. */
-static void start_scripts(void *context, bool saved, uint32_t count, struct span error)
-{
-    struct service_turns *turns = context;
-    (void)saved, (void)count, (void)error;
-    turns->is_erasing = false;
-    event_handlers_admit(turns->agent->handlers, turns->event, true);
-}
-
-static void admit_turn(struct service_turns *turns)
-{
-    turns->is_queued = false;
-    if (turns->replaces_release)
-        erase_version(turns, start_scripts);
-    else
-        event_handlers_admit(turns->agent->handlers, turns->event, true);
-}
-
-/* A machine with many services queues as many catch-ups at boot. A deploy must not time out behind
- * them. */
-static bool must_give_way(const struct service_turns *turns)
-{
-    if (!turn_is_of_catch_up(turns->record.owner))
-        return false;
-    for (const struct service_turns *other = turns->agent->turns; other; other = other->next)
-        if (other->is_queued && !turn_is_of_catch_up(other->record.owner))
-            return true;
-    return false;
-}
-
-void agent_turn_due(void *context, const struct handler_event *event)
-{
-    struct service_turns *turns = ((struct agent *)context)->turns;
-    while (turns && turns->event != event)
-        turns = turns->next;
-    assert(turns && turns->is_queued);
-    if (must_give_way(turns))
-        withdraw_turn(turns);
-    else if (!turns->needs_poll)
-        admit_turn(turns);
-}
-
-static void confirm_queued_turn(struct service_turns *turns, const struct turn_request *poll)
-{
-    if (!turns->is_queued || poll->rollout != turns->record.owner ||
-        poll->rank < turns->record.rank || loop_now() >= turns->event->deadline)
-        return;
-    turns->needs_poll = true;
-    loop_timer_set(&turns->queue_timer, loop_now() + TURN_BUSY_NS);
-    if (!handler_event_is_undecided(turns->event))
-        withdraw_turn(turns); /* A reload or a full queue has dropped it. */
-    else if (turns->event->admission == ADMISSION_DUE)
-        admit_turn(turns);
-}
-
-/* --- services --- */
-
 /* Returns NULL if this member has never had the service, or memory runs out. */
 static struct service_turns *find_turns(struct agent *agent, struct span service)
 {
@@ -198,7 +78,7 @@ static struct service_turns *find_turns(struct agent *agent, struct span service
     *turns = (struct service_turns){
         .next = agent->turns, .agent = agent, .record.agent = id | 1, .machine = read_boot_id()};
     if (!loop_timer_init(&turns->client_timer, agent->loop, follow_client, turns) ||
-        !loop_timer_init(&turns->queue_timer, agent->loop, withdraw_turn, turns)) {
+        !loop_timer_init(&turns->queue_timer, agent->loop, queued_turn_withdraw, turns)) {
         loop_timer_fini(&turns->client_timer);
         free(turns);
         return NULL;
@@ -343,7 +223,7 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
         turns->trial_began = loop_now();
     if (turn_record_poll(&turns->record, request))
         checks_start_trial(agent->checks, turns->service);
-    confirm_queued_turn(turns, request);
+    queued_turn_confirm(turns, request);
     struct turn_report report = {.agent = record->agent,
                                  .machine = turns->machine,
                                  .rank = record->rank,
@@ -435,7 +315,7 @@ static void start_deploy_by_client(struct service_turns *turns, const struct eff
     copy->query.payload.data = copy->query.source.data + copy->query.source.size;
     copy->query.turn = SPAN_EMPTY;
     turns->query = query->query.query;
-    erase_version(turns, run_postponed);
+    turn_erase_version(turns, run_postponed);
 }
 
 static bool is_named_by_a_handler(const struct agent *agent, const struct effect *query)
