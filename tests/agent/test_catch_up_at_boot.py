@@ -172,6 +172,23 @@ def test_a_deploy_that_stalls_takes_its_instance_back(fleet):
     assert c.releases() == ["v0", "v1", "v2"]
 
 
+def test_an_instance_is_not_current_while_a_deploy_has_yet_to_notice_it(fleet):
+    a, b = fleet.start("ab")
+    b.shut_down()
+    a.set("pause")
+    deploy = background(fleet.lb, "v2")
+    a.wait_paused()
+    deploy.send_signal(signal.SIGSTOP)
+    fleet.wait(healthy="b", on=b.boot().agent)
+    command = catch_up(b)
+    wait_line(command, "Waiting for another rollout")
+    a.clear("pause")
+    deploy.send_signal(signal.SIGCONT)
+    finish(deploy)
+    finish(command)
+    assert b.releases() == ["v0", "v1", "v2"]
+
+
 def test_a_catch_up_that_is_killed_blocks_nothing(fleet):
     fleet.start("a")
     b = Machine(fleet, "b").boot()

@@ -171,12 +171,13 @@ static bool has_serving_target(const struct catch_up_plan *plan)
 }
 
 /* Work on other instances matters if this catch-up would drain a serving instance as well, or if it
- * may change the last complete version. */
+ * may change the last complete version. Even with nothing to do, it waits for a deploy, which could
+ * finish without having noticed a machine that has only just returned. */
 static void note_rollouts(struct catch_up_plan *plan, const char *service)
 {
     bool drains = has_serving_target(plan);
     bool is_idle = catch_up_plan_count(plan, VERDICT_TARGET) == 0;
-    bool awaits_deploys = drains || !is_mark_stable(plan);
+    bool awaits_deploys = drains || is_idle || !is_mark_stable(plan);
     for (size_t i = 0; i < plan->survey.count; i++) {
         const struct turn_report *report = &plan->survey.instances[i].report;
         bool is_ours = is_idle ? is_selected(plan, i) : plan->verdicts[i] == VERDICT_TARGET;
