@@ -116,7 +116,7 @@ static bool check_service_exists(const struct agent *agent, struct span name, st
 {
     const struct text_map *tags = &agent->tags.current;
     struct service service;
-    BUFFER(known, 2 * META_SIZE_MAX);
+    BUFFER(known, LARGE_META_SIZE_MAX);
     for (size_t i = 0; i < tags->count; i++) {
         if (!service_tag_parse(span_text(tags->pairs[i].key), span_text(tags->pairs[i].value),
                                &service))
@@ -156,7 +156,7 @@ void agent_set_maintenance(void *context, const struct rpc_maintenance *request,
                            void *done_context)
 {
     struct agent *agent = context;
-    BUFFER(error, 4096);
+    BUFFER(error, 2 * LARGE_META_SIZE_MAX);
     if (!check_maintenance_request(agent, request->service, request->enable, &error)) {
         done(done_context, false, 0, buffer_span(&error));
         return;

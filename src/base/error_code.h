@@ -27,6 +27,9 @@ enum error_code {
     ERROR_INVALID_NODE_NAME,
     ERROR_KEYRING_SOURCE, /* the file that keyring_source names cannot be loaded */
 
+    /* Changing the tags, services or jobs of an agent. */
+    ERROR_TAGS_FULL,
+
     /* Joining a cluster. */
     ERROR_PEER_KEY_UNKNOWN,  /* no installed key decrypts the peer's response */
     ERROR_PEER_IS_ENCRYPTED, /* the response is encrypted, and this member has no keyring */

@@ -20,6 +20,10 @@
 #define MAINTENANCE_NO_REASON "on" /* its value if there is no reason, or no space for it */
 #define HEALTH_TAG            "health"
 
+/* How the agent's errors begin when it has no space for a service's tag. */
+#define TOO_MANY_SERVICES "This machine has too many services"
+#define TAGS_NEED_UPGRADE "This machine would need more than 512 bytes of tags"
+
 /* The checks that the agent adds to a strict service. A configured check cannot have such a name. */
 #define PUBLISHED_ADDRESS_CHECK "published address"
 #define CURRENT_RELEASE_CHECK   "current release"

@@ -26,7 +26,7 @@ static const struct msgpack_field fields[] = {
 };
 static const struct msgpack_structure structure = {fields, sizeof fields / sizeof fields[0]};
 
-void failed_members_write(const struct serf *serf, struct buffer *out)
+void failed_members_write(const struct serf *serf, bool is_short, struct buffer *out)
 {
     const struct member_table *table = &serf->core.table;
     uint32_t remaining = table->status_count[STATUS_FAILED];
@@ -39,7 +39,7 @@ void failed_members_write(const struct serf *serf, struct buffer *out)
         const struct identity *identity = identity_of(record->identity);
         const struct failed_member failed = {
             .address = identity_address(identity),
-            .meta = identity_meta(identity),
+            .meta = is_short ? meta_shortest(identity_meta(identity)) : identity_meta(identity),
             .name = identity_name(identity),
             .versions = span_make(identity->versions, VERSIONS_SIZE),
             .age = core_member_age(&serf->core, member) / NANOSECONDS_PER_S,
@@ -54,7 +54,7 @@ static bool is_well_formed(const struct serf *serf, const struct failed_member *
 {
     struct endpoint endpoint;
     return failed->name.size >= 1 && failed->name.size <= MEMBER_NAME_SIZE_MAX &&
-           failed->meta.size <= META_SIZE_MAX && failed->versions.size == VERSIONS_SIZE &&
+           failed->meta.size <= LARGE_META_SIZE_MAX && failed->versions.size == VERSIONS_SIZE &&
            endpoint_from_bytes(&endpoint, failed->address, failed->port) &&
            failed->age <= serf->config.reconnect_timeout / NANOSECONDS_PER_S;
 }
@@ -62,6 +62,8 @@ static bool is_well_formed(const struct serf *serf, const struct failed_member *
 static uint32_t add_to_table(struct serf *serf, const struct failed_member *failed)
 {
     assert(failed->versions.size == VERSIONS_SIZE);
+    if (!member_table_has_space_for(&serf->core.table, failed->name, failed->meta))
+        return MEMBER_NONE;
     struct atom *identity = identity_intern(serf->core.pool, failed->name, failed->address,
                                             failed->port, failed->meta, failed->versions.data);
     uint32_t member = identity ? member_table_add(&serf->core.table, identity) : MEMBER_NONE;

@@ -15,8 +15,9 @@ struct failed_members {
     bool seen_state; /* a push/pull state has been received since the start */
 };
 
-/* Appends the "Failed" field of a state: a msgpack array of at most 1,000 failed members. */
-void failed_members_write(const struct serf *serf, struct buffer *out);
+/* Appends the "Failed" field of a state: a msgpack array of at most 1,000 failed members. With
+ * `is_short`, each has the short form of its metadata, if there is one. */
+void failed_members_write(const struct serf *serf, bool is_short, struct buffer *out);
 
 /* Call this for every state, with that field or an empty span. If it is the first state, the
  * members are added as failed, without a member event. Invalid entries are skipped. */

@@ -228,8 +228,13 @@ struct tag {
     struct span key, value;
 };
 
-/* Replaces the local member's tags. The command ends when the change has been broadcast. */
+/* Replaces the local member's tags, which must fit into META_SIZE_MAX bytes. The command ends when
+ * the change has been broadcast. */
 uint32_t serf_set_tags(struct serf *serf, uint64_t now, const struct tag *tags, size_t count);
+
+/* The same for encoded tags of up to LARGE_META_SIZE_MAX bytes, including any short form (meta.h).
+ * That form is advertised whenever serf_all_accept_large_meta is false. */
+uint32_t serf_set_meta(struct serf *serf, uint64_t now, struct span meta);
 
 /* Changes the advertised address. It has no effect once the member is leaving. */
 void serf_set_address(struct serf *serf, uint64_t now, const struct endpoint *address);
@@ -471,6 +476,17 @@ enum serf_state serf_state(const struct serf *serf);
 /* Iterates over the members in table order. Start with `*position` at 0; returns false after the
  * last one. In all three functions, the view is valid until the next call that takes the time. */
 bool serf_next_member(const struct serf *serf, uint32_t *position, struct member_view *member);
+
+/* Returns whether every live member is known to accept large metadata. */
+static inline bool serf_all_accept_large_meta(const struct serf *serf)
+{
+    struct member_view member;
+    for (uint32_t position = 0; serf_next_member(serf, &position, &member);)
+        if ((member.status == STATUS_ALIVE || member.status == STATUS_LEAVING) &&
+            member.large_meta != LARGE_META_ACCEPTED)
+            return false;
+    return true;
+}
 bool serf_find_member(const struct serf *serf, struct span name, struct member_view *member);
 void serf_local_member(const struct serf *serf, struct member_view *member);
 
@@ -527,7 +543,7 @@ struct coordinate;
 bool serf_coordinate(const struct serf *serf, struct span name, struct coordinate *coordinate);
 
 /* Appends the metadata that carries these tags at this protocol version. Returns false if it would
- * be longer than META_SIZE_MAX or memory ran out. */
+ * be longer than LARGE_META_SIZE_MAX or than `out` allows, or if memory ran out. */
 bool serf_encode_tags(struct buffer *out, uint8_t protocol_version, const struct tag *tags,
                       size_t count);
 

@@ -90,8 +90,9 @@ bool serf_config_is_valid(const struct serf_config *config, struct buffer *error
                              config->protocol_version,
                              config->protocol_version < SERF_VERSION_MIN ? "low" : "high",
                              (unsigned)SERF_VERSION_MIN, (unsigned)SERF_VERSION_MAX);
-    if (config->swim.meta.size > META_SIZE_MAX)
-        return buffer_refuse(error, "Encoded length of tags exceeds limit of 512 bytes");
+    if (config->swim.meta.size > LARGE_META_SIZE_MAX)
+        return buffer_refuse(error, "Encoded length of tags exceeds limit of %d bytes",
+                             LARGE_META_SIZE_MAX);
     if (config->swim.advertise.address_size == 0 || config->swim.advertise.port == 0)
         return buffer_refuse(error, "no address to advertise");
     if (config->swim.label.size > LABEL_SIZE_MAX) {
@@ -116,7 +117,7 @@ bool serf_encode_tags(struct buffer *out, uint8_t protocol_version, const struct
                       size_t count)
 {
     assert(tags || count == 0);
-    BUFFER(encoded, META_SIZE_MAX);
+    BUFFER(encoded, LARGE_META_SIZE_MAX);
     if (protocol_version < SERF_SINCE_TAGS) { /* only the role exists, as plain text */
         for (size_t i = 0; i < count; i++)
             if (span_equal_text(tags[i].key, "role"))

@@ -8,12 +8,17 @@
 uint32_t tags_set(struct serf *serf, const struct tag *tags, size_t count)
 {
     assert(tags || count == 0);
-    /* An alive message with new tags would contradict the departure. */
-    if (serf->state != SERF_ALIVE)
-        return command_refuse(serf, "Serf can't change tags after Leave or Shutdown");
     BUFFER(meta, META_SIZE_MAX);
     if (!serf_encode_tags(&meta, serf->config.protocol_version, tags, count))
         return command_refuse(serf, "Encoded length of tags exceeds limit of 512 bytes");
+    return tags_set_meta(serf, buffer_span(&meta));
+}
+
+uint32_t tags_set_meta(struct serf *serf, struct span meta)
+{
+    /* An alive message with new tags would contradict the departure. */
+    if (serf->state != SERF_ALIVE)
+        return command_refuse(serf, "Serf can't change tags after Leave or Shutdown");
     /* The new broadcast replaces that of an earlier change, which would otherwise never finish. */
     if (serf->commands.tag_change)
         command_end(serf, serf->commands.tag_change, true, NULL);
@@ -22,7 +27,7 @@ uint32_t tags_set(struct serf *serf, const struct tag *tags, size_t count)
         return command_refuse_new(serf);
     uint32_t id = command->id;
     serf->commands.tag_change = command;
-    if (!swim_update_meta(serf->swim, buffer_span(&meta), serf->config.broadcast_timeout))
+    if (!swim_update_meta(serf->swim, meta, serf->config.broadcast_timeout))
         command_end(serf, command, false, "out of memory");
     return id;
 }

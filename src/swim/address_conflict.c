@@ -3,6 +3,7 @@
  * is the one at the new address. */
 #include "address_conflict.h"
 
+#include "alive_summary.h"
 #include "datagram.h"
 #include "state.h"
 #include "swim_internal.h"
@@ -172,7 +173,7 @@ static void introduce_duplicates(struct swim *swim, const struct peer_conflict *
     const struct member_record *record = member_at(&swim->core->table, holder);
     const struct identity *identity = identity_of(record->identity);
     struct endpoint holder_address = identity_endpoint(identity);
-    struct alive_message alive = identity_alive(identity, record->incarnation);
+    struct alive_message alive = alive_without_large_meta(identity, record->incarnation);
     if (datagram_begin(swim, MESSAGE_ALIVE, &alive_structure, &alive))
         datagram_send(swim, &conflict->claimant);
     alive.incarnation = conflict->claimant_incarnation;
@@ -256,15 +257,15 @@ static void send_proxy_leave(struct swim *swim, enum recipients recipients)
 {
     const struct local_conflict *conflict = &swim->address_conflict.local;
     const struct identity *old = identity_of(conflict->probe.identity);
-    struct alive_message current = local_alive_message(swim), previous = current;
-    previous.incarnation = conflict->incarnation + 1;
+    struct alive_message previous =
+        alive_without_large_meta(local_identity(swim), conflict->incarnation + 1);
     previous.address = identity_address(old);
     previous.port = old->port;
     struct suspect_message left = {
-        .incarnation = previous.incarnation, .node = current.node, .from = current.node};
+        .incarnation = previous.incarnation, .node = previous.node, .from = previous.node};
     datagram_send_to_live(swim, RECIPIENTS_LEGACY, MESSAGE_ALIVE, &alive_structure, &previous);
     datagram_send_to_live(swim, recipients, MESSAGE_DEAD, &suspect_structure, &left);
-    datagram_send_to_live(swim, recipients, MESSAGE_ALIVE, &alive_structure, &current);
+    alive_send_to_live(swim, recipients);
 }
 
 static void after_ping_of_other_address(struct swim *swim)

@@ -8,21 +8,10 @@
 
 bool swim_update_meta(struct swim *swim, struct span meta, uint64_t timeout)
 {
-    assert(meta.size <= META_SIZE_MAX);
+    assert(meta.size <= LARGE_META_SIZE_MAX);
     struct core *core = swim->core;
-    const struct identity *local = local_identity(swim);
-    struct atom *identity =
-        identity_intern(core->pool, identity_name(local), identity_address(local), local->port,
-                        meta, local->versions);
-    if (!identity)
+    if (!local_meta_set(swim, meta))
         return false;
-    bool changed = identity != member_at(&core->table, core->self)->identity;
-    member_table_set_identity(&core->table, core->self, identity);
-    local_raise_incarnation(swim, 0);
-    if (changed) {
-        swim_report_member(swim, EFFECT_SWIM_UPDATE, core->self);
-        direct_update_send(swim);
-    }
     /* The new broadcast may replace that of an earlier update. That must not be reported as the end
      * of the wait, which now applies to this update. */
     gossip_wait_cancel(swim, GOSSIP_WAIT_UPDATE);

@@ -63,14 +63,15 @@ void datagram_send_to_member(struct swim *swim, uint32_t member)
     queue_packet(swim, &swim->compound, &to, checksum, SPAN_EMPTY);
 }
 
-/* Sends an encoded message, type byte first. The walk starts at a random slot, so that a cluster
- * above the limit does not always leave out the same members. */
-static void send_encoded_to_live(struct swim *swim, enum recipients recipients, struct span message)
+/* The walk starts at a random slot, so that a cluster above the limit does not always leave out the
+ * same members. */
+void datagram_send_encoded_to_live(struct swim *swim, enum recipients recipients, uint32_t limit,
+                                   struct span message)
 {
     const struct member_table *table = &swim->core->table;
     uint32_t first = (uint32_t)random_below(&swim->core->random, table->slot_count);
     uint32_t visited = 0;
-    for (uint32_t i = 0; i < table->slot_count && visited < DIRECT_RECIPIENTS_MAX; i++) {
+    for (uint32_t i = 0; i < table->slot_count && visited < limit; i++) {
         uint32_t member = (first + i) % table->slot_count;
         if (member == swim->core->self || !member_is_live(member_at(table, member)))
             continue;
@@ -92,7 +93,8 @@ void datagram_send_to_live(struct swim *swim, enum recipients recipients, enum m
     buffer_reset(&swim->scratch);
     message_write(&swim->scratch, type, structure, message);
     if (!swim->scratch.failed)
-        send_encoded_to_live(swim, recipients, buffer_span(&swim->scratch));
+        datagram_send_encoded_to_live(swim, recipients, DIRECT_RECIPIENTS_MAX,
+                                      buffer_span(&swim->scratch));
 }
 
 size_t swim_gossip_limit(const struct swim *swim)
@@ -117,7 +119,8 @@ void swim_send_user_message_to_all(struct swim *swim, struct span message)
     buffer_append_u8(&swim->scratch, MESSAGE_USER);
     buffer_append_span(&swim->scratch, message);
     if (!swim->scratch.failed && swim->scratch.size <= swim_gossip_limit(swim))
-        send_encoded_to_live(swim, RECIPIENTS_ALL, buffer_span(&swim->scratch));
+        datagram_send_encoded_to_live(swim, RECIPIENTS_ALL, DIRECT_RECIPIENTS_MAX,
+                                      buffer_span(&swim->scratch));
 }
 
 size_t swim_send_compound(struct swim *swim, const struct compound *compound,

@@ -1,6 +1,7 @@
 /* Direct delivery of the local member's metadata (see direct_update.h). */
 #include "direct_update.h"
 
+#include "alive_summary.h"
 #include "datagram.h"
 #include "swim_internal.h"
 
@@ -30,8 +31,7 @@ static bool take_tokens(struct swim *swim, uint32_t overdraft)
 
 static void send_alive(struct swim *swim)
 {
-    struct alive_message alive = local_alive_message(swim);
-    datagram_send_to_live(swim, RECIPIENTS_ALL, MESSAGE_ALIVE, &alive_structure, &alive);
+    alive_send_to_live(swim, RECIPIENTS_ALL);
     swim->direct_update.is_held_back = false;
 }
 

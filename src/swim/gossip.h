@@ -23,7 +23,7 @@ enum broadcast_kind {
     BROADCAST_ALIVE = 1, /* a refutation or new metadata */
     BROADCAST_SUSPECT,
     BROADCAST_DEAD,
-    BROADCAST_ARRIVAL, /* an alive message for a member that joined, returned or moved */
+    BROADCAST_ARRIVAL, /* a member has joined, returned or moved, or has new large metadata */
 };
 
 /* Broadcasts about the local member that the Serf layer waits for. */

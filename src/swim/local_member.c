@@ -41,7 +41,8 @@ void local_raise_incarnation(struct swim *swim, uint32_t above)
 {
     struct member_record *record = member_at(&swim->core->table, swim->core->self);
     uint32_t highest = above > record->incarnation ? above : record->incarnation;
-    record->incarnation = highest < UINT32_MAX ? highest + 1 : highest;
+    uint32_t step = meta_has_short_form(identity_meta(local_identity(swim))) ? 2 : 1;
+    record->incarnation = highest < UINT32_MAX - step ? highest + step : UINT32_MAX;
 }
 
 uint32_t local_next_sequence(struct swim *swim)
@@ -82,11 +83,6 @@ void local_advance_leave(struct swim *swim, enum local_leave_stage stage)
 {
     if (stage > swim->local_member.leave_stage)
         swim->local_member.leave_stage = stage;
-}
-
-struct alive_message local_alive_message(const struct swim *swim)
-{
-    return identity_alive(local_identity(swim), local_incarnation(swim));
 }
 
 struct suspect_message local_suspect_message(const struct swim *swim, uint32_t member)

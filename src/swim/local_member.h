@@ -30,7 +30,9 @@ struct atom *local_identity_intern(struct swim *swim, struct span name, struct s
 
 uint32_t local_incarnation(const struct swim *swim);
 
-/* Raises the incarnation above both its current value and `above`. It saturates at UINT32_MAX. */
+/* Raises the incarnation above both its current value and `above`. It saturates at UINT32_MAX.
+ * Metadata with a short form takes two numbers. Peers pass the short form on under the lower one,
+ * so that it replaces everything earlier, and is in turn replaced by the full metadata. */
 void local_raise_incarnation(struct swim *swim, uint32_t above);
 
 /* Returns a new sequence number for a ping. It is never 0. */
@@ -51,9 +53,6 @@ enum local_leave_stage local_leave_stage(const struct swim *swim);
 
 /* Moves on to `stage`, unless a later stage has already been reached. */
 void local_advance_leave(struct swim *swim, enum local_leave_stage stage);
-
-/* Returns the alive message about the local member. Its spans point into the table. */
-struct alive_message local_alive_message(const struct swim *swim);
 
 /* Returns the body of a suspect or dead message about `member` at its current incarnation, with the
  * local member as the reporter. Its spans point into the table. */

@@ -30,4 +30,8 @@ void state_revive_at(struct swim *swim, uint32_t member, const struct identity *
  * gossip_to_the_dead_time. The Serf layer may keep them in the table. */
 void state_reap(struct swim *swim);
 
+/* Returns whether an alive message about another member would be ignored, whatever its metadata. */
+bool state_is_old_news(const struct swim *swim, uint32_t member, const struct endpoint *address,
+                       uint32_t incarnation);
+
 #endif

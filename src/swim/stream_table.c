@@ -84,7 +84,7 @@ struct swim_stream *stream_table_dial(struct swim *swim, enum stream_kind kind,
         stream_table_remove(swim, stream);
         return NULL;
     }
-    swim->metrics.push_pulls_begun += kind != STREAM_KIND_TCP_PING;
+    swim->metrics.push_pulls_begun += kind == STREAM_KIND_JOIN || kind == STREAM_KIND_ANTI_ENTROPY;
     stream->peer = peer ? intern_retain(peer) : NULL;
     stream_set_deadline(swim, stream, deadline);
     return stream;

@@ -903,10 +903,10 @@ TEST(a_name_may_be_limited_to_what_host_names_have)
     }
 }
 
-TEST(tags_have_512_bytes_at_most)
+TEST(tags_have_8192_bytes_at_most)
 {
-    static const uint8_t meta[META_SIZE_MAX + 1] = {0xff, 0x80}, seed[RANDOM_SEED_SIZE];
-    for (size_t size = 512; size <= 513; size++) {
+    static const uint8_t meta[LARGE_META_SIZE_MAX + 1] = {0xff, 0x80}, seed[RANDOM_SEED_SIZE];
+    for (size_t size = 8192; size <= 8193; size++) {
         struct network *network = network_new(1);
         struct serf_config config = network_config();
         struct buffer error;
@@ -915,7 +915,7 @@ TEST(tags_have_512_bytes_at_most)
         config.swim.meta = span_make(meta, size);
         endpoint_from_text(&config.swim.advertise, "10.0.0.1", 7946);
         struct serf *serf = serf_new(&config, &network->pool, seed, 0, &error);
-        assert_int_equal(serf != NULL, size == 512);
+        assert_int_equal(serf != NULL, size == 8192);
         serf_free(serf);
         buffer_fini(&error);
         network_free(network);

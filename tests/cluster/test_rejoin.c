@@ -415,7 +415,8 @@ TEST(a_member_that_is_found_by_one_it_remembers_gets_what_it_missed)
 
 static void hear_of(struct network *network, struct host *host, struct host *other)
 {
-    struct alive_message alive = local_alive_message(other->serf->swim);
+    struct alive_message alive =
+        identity_alive(local_identity(other->serf->swim), local_incarnation(other->serf->swim));
     struct buffer bytes;
     buffer_init(&bytes, 1024);
     message_write(&bytes, MESSAGE_ALIVE, &alive_structure, &alive);

@@ -17,6 +17,7 @@ struct deployed_release {
     /* These are not saved. */
     bool outdated;
     bool lacks_space; /* the version or the stamp does not fit into the tags */
+    bool stamp_lacks_space;
 };
 
 #endif

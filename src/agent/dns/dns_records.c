@@ -365,7 +365,7 @@ static bool write_members(struct dns_response *response, const struct dns_select
                             .type = type,
                             .any_is_fit = true,
                             .record = {.name_offset = DNS_HEADER_SIZE, .type = type},
-                            .text = {.maximum = 2 * META_SIZE_MAX},
+                            .text = {.maximum = 2 * LARGE_META_SIZE_MAX},
                             .written_capacity = 2};
     answer.any_is_fit = first_with_record(&answer) < selection->node->count;
     size_t most = response->limit / RECORD_SIZE_MIN + 1;

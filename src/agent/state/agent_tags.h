@@ -1,7 +1,8 @@
 /* The local member's tags. The user's own tags come from the configuration or from a tags file, and
  * are changed by RPC clients and reloads. The agent adds the tags of services, health checks and
  * maintenance each time it broadcasts, and reserves their space, so no change of the user's tags can
- * drop, overwrite or crowd out a result.
+ * drop, overwrite or crowd out a result. tag_space.h has the limits, and tag_form.h says what gives
+ * way when space is short.
  *
  * With a tags file, a change takes effect only after it has been saved, so the tags that the
  * cluster has seen survive a crash. If the write fails, the change is rejected and the old tags are
@@ -19,9 +20,13 @@
 #define TAGS_TOO_LONG "Encoded length of tags exceeds limit of 512 bytes"
 
 struct agent_tags {
-    struct text_map own;     /* the user's tags */
-    struct text_map current; /* all tags that are in effect */
-    struct text_map held;    /* gossiped in addition, while RPC clients hold them */
+    struct text_map own;           /* the user's tags */
+    struct text_map current;       /* all tags that are in effect */
+    struct text_map held;          /* gossiped in addition, while RPC clients hold them */
+    struct text_map held_left_out; /* the jobs among them for which there is no space at present */
+    struct buffer meta;            /* as last given to the core, with any short form */
+    bool has_short_form;
+    bool is_shortened; /* that form is in effect, because a member may not accept the full one */
     struct state_file *file; /* NULL without tags_file */
     struct agent_log *log;
     const struct agent_config *settings;
@@ -45,7 +50,7 @@ void agent_tags_fini(struct agent_tags *tags, uint64_t deadline);
 bool agent_tags_encode_initial(struct agent_tags *tags, struct buffer *meta, struct buffer *error);
 
 /* Checks that `own`, or the user's present tags if it is NULL, would fit together with the tags of
- * `checks` in every state. Returns false with the reason in `error`. */
+ * `checks` in every state. Fails like tag_space_check. */
 bool agent_tags_check_fit(const struct agent_tags *tags, const struct text_map *own,
                           const struct checks *checks, struct buffer *error);
 
@@ -66,7 +71,7 @@ void agent_tags_update(struct agent_tags *tags, const struct tag *set, size_t se
 
 /* Sets a held tag, or removes it if `value` is NULL, and broadcasts the change. A held tag is never
  * saved, survives reloads, and hides an ordinary tag with the same key. Returns false with the
- * reason in `error` if it does not fit. */
+ * reason in `error` if it does not fit. A deploy's tag waits for space instead. */
 bool agent_tags_hold(struct agent_tags *tags, struct span key, const struct span *value,
                      struct buffer *error);
 
@@ -76,5 +81,9 @@ bool agent_tags_hold(struct agent_tags *tags, struct span key, const struct span
 void agent_tags_publish(struct agent_tags *tags, node_done *done, void *context);
 /* Like agent_tags_publish, but does nothing if no tag has changed. */
 void agent_tags_refresh(struct agent_tags *tags);
+
+/* Follows the core's choice between the full tags and their short form. Call it whenever the node
+ * has settled. Takes constant time unless that choice has changed. */
+void agent_tags_follow_form(struct agent_tags *tags);
 
 #endif

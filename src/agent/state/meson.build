@@ -6,6 +6,8 @@ state_sources = files(
   'maintenance.c',
   'restart_check.c',
   'state_file.c',
+  'tag_form.c',
+  'tag_space.c',
   'tags_file.c',
 )
 state_includes = include_directories('.')

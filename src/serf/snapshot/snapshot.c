@@ -44,8 +44,8 @@ static struct atom *read_identity(struct intern_pool *pool, struct span text)
     if (base64_decode(text, &bytes, &offset) && bytes.size > 1 && bytes.data[0] == MESSAGE_ALIVE &&
         message_read(span_from(buffer_span(&bytes), 1), &alive_structure, &alive) &&
         alive.node.size >= 1 && alive.node.size <= MEMBER_NAME_SIZE_MAX &&
-        (alive.address.size == 4 || alive.address.size == 16) && alive.meta.size <= META_SIZE_MAX &&
-        alive.versions.size == VERSIONS_SIZE)
+        (alive.address.size == 4 || alive.address.size == 16) &&
+        alive.meta.size <= LARGE_META_SIZE_MAX && alive.versions.size == VERSIONS_SIZE)
         return identity_intern(pool, alive.node, alive.address, alive.port, alive.meta,
                                alive.versions.data);
     return NULL;

@@ -33,7 +33,7 @@ uint32_t identity_hash_name(const struct intern_pool *pool, struct span name);
 
 /* Returns a new reference to the identity with these parts, or NULL if memory runs out. The name
  * has 1 to MEMBER_NAME_SIZE_MAX bytes, the address 4 or 16, and the metadata at most
- * META_SIZE_MAX. */
+ * LARGE_META_SIZE_MAX. */
 struct atom *identity_intern(struct intern_pool *pool, struct span name, struct span address,
                              uint16_t port, struct span meta,
                              const uint8_t versions[VERSIONS_SIZE]);

@@ -4,6 +4,7 @@
  * and of one named "keyed" the keyring changes. */
 #include "api_server.h"
 #include "node.h"
+#include "serf_message.h"
 #include "serf_metrics.h"
 #include "rpc_client.h"
 #include "snapshot_file.h"
@@ -199,14 +200,15 @@ void node_lease(struct node *node, const struct lease_request *request, node_don
     answer(node, true, LEASE_GRANTED, "", done, context);
 }
 
-void node_set_tags(struct node *node, const struct tag *tags, size_t count, node_done *done,
-                   void *context)
+void node_set_meta(struct node *node, struct span meta, node_done *done, void *context)
 {
     char text[256] = "fake: tags";
-    for (size_t i = 0; i < count; i++) {
+    struct tag_reader reader;
+    tag_reader_open(&reader, meta);
+    for (struct span key, value; tag_reader_next(&reader, &key, &value);) {
         size_t used = strlen(text);
-        snprintf(text + used, sizeof(text) - used, " %.*s=%.*s", SPAN_PRINT(tags[i].key),
-                 SPAN_PRINT(tags[i].value));
+        snprintf(text + used, sizeof(text) - used, " %.*s=%.*s", SPAN_PRINT(key),
+                 SPAN_PRINT(value));
     }
     say(node, text);
     answer(node, true, 0, "", done, context);

@@ -102,7 +102,7 @@ TEST(tag_update_raises_the_incarnation_and_is_broadcast)
     assert_int_equal(node->reports[EFFECT_SWIM_UPDATED].count, 0);
     swim_node_run(node, S(3));
     assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->incarnation, 2);
-    assert_true(span_equal_text(local_alive_message(node->swim).meta, "new"));
+    assert_true(span_equal_text(identity_meta(local_identity(node->swim)), "new"));
     assert_int_equal(node->reports[EFFECT_SWIM_UPDATED].count, 1);
     assert_false(swim_node_report(node, EFFECT_SWIM_UPDATED)->broadcast.timed_out);
     swim_node_run(node, S(10));

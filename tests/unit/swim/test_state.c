@@ -194,7 +194,7 @@ TEST(ipv4_address_is_advertised_in_mapped_form_on_request)
         swim_config_lan(&config);
         config.advertise_mapped = mapped;
         struct swim_node *node = swim_node_new(1, &config);
-        struct span address = local_alive_message(node->swim).address;
+        struct span address = identity_address(local_identity(node->swim));
         assert_int_equal(address.size, mapped ? 16 : 4);
         assert_memory_equal(address.data, long_form + 16 - address.size, address.size);
         swim_node_free(node);

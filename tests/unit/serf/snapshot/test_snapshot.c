@@ -542,7 +542,8 @@ TEST(a_leave_forgets_events_that_were_held_back)
 
 static void write_departure(struct buffer *out, struct span name, size_t address, size_t meta)
 {
-    static const uint8_t bytes[META_SIZE_MAX + 1], versions[VERSIONS_SIZE] = {1, 5, 2, 2, 5, 5};
+    static const uint8_t bytes[LARGE_META_SIZE_MAX + 1],
+        versions[VERSIONS_SIZE] = {1, 5, 2, 2, 5, 5};
     struct atom *identity = identity_intern(&pool, name, span_make(bytes, address), 7946,
                                             span_make(bytes, meta), versions);
     assert_non_null(identity);
@@ -559,7 +560,7 @@ TEST(departures_of_all_possible_members_are_read_as_they_were_written)
     memset(longest, 'x', sizeof longest);
     read_text(&snapshot, SPAN_EMPTY, false);
     write_departure(&lines, span_text("a"), 4, 0);
-    write_departure(&lines, span_make(longest, MEMBER_NAME_SIZE_MAX), 16, META_SIZE_MAX);
+    write_departure(&lines, span_make(longest, MEMBER_NAME_SIZE_MAX), 16, LARGE_META_SIZE_MAX);
     assert_true(snapshot_read(&snapshot, buffer_span(&lines), false));
     assert_int_equal(snapshot.departure_count, 2);
     assert_true(snapshot_read(&snapshot, span_text("alive: a 10.0.0.1:1\n"), false));
@@ -572,11 +573,11 @@ TEST(departures_of_all_possible_members_are_read_as_they_were_written)
 
 TEST(a_departure_of_an_impossible_member_is_skipped)
 {
-    static const uint8_t bytes[META_SIZE_MAX + 1];
+    static const uint8_t bytes[LARGE_META_SIZE_MAX + 1];
     static const struct {
         size_t name, address, meta, versions;
-    } rows[] = {{1, 4, 0, 6}, {0, 4, 0, 6},   {256, 4, 0, 6}, {1, 5, 0, 6},
-                {1, 0, 0, 6}, {1, 4, 513, 6}, {1, 4, 0, 5},   {1, 4, 0, 6}};
+    } rows[] = {{1, 4, 0, 6}, {0, 4, 0, 6},    {256, 4, 0, 6}, {1, 5, 0, 6},
+                {1, 0, 0, 6}, {1, 4, 8193, 6}, {1, 4, 0, 5},   {1, 4, 0, 6}};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct alive_message alive = {.node = span_make(bytes, rows[i].name),
                                       .address = span_make(bytes, rows[i].address),
@@ -585,8 +586,8 @@ TEST(a_departure_of_an_impossible_member_is_skipped)
                                       .versions = span_make(bytes, rows[i].versions)};
         struct buffer encoded, line;
         struct snapshot snapshot;
-        buffer_init(&encoded, 4096);
-        buffer_init(&line, 4096);
+        buffer_init(&encoded, SNAPSHOT_LINE_MAX);
+        buffer_init(&line, SNAPSHOT_LINE_MAX);
         message_write(&encoded, MESSAGE_ALIVE, &alive_structure, &alive);
         buffer_append_text(&line, i == 7 ? "# member-held: joined " : "# member-held: failed ");
         base64_encode(buffer_span(&encoded), &line);

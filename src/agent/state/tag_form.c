@@ -1,0 +1,131 @@
+/* Fits the local member's tags into a limit (see tag_form.h). */
+#include "tag_form.h"
+
+#include "job_tags.h"
+#include "utf8.h"
+
+#include <stdlib.h>
+
+/* Of the reason for maintenance, this much is sent to other members if there is space. */
+enum { REASON_TAG_SIZE_MAX = 64 };
+
+enum held_rank held_rank_of(struct span key)
+{
+    if (span_starts_with(key, JOB_TAG_PREFIX))
+        return HELD_BY_JOB;
+    return span_starts_with(key, DEPLOY_TAG_PREFIX) ? HELD_BY_DEPLOY : HELD_BY_USER;
+}
+
+bool tag_form_encode(const struct tag_form *form, struct buffer *meta)
+{
+    const struct text_map *map = &form->tags, *held = &form->held;
+    struct tag *array = calloc(map->count + held->count + 1, sizeof *array);
+    size_t count = 0;
+    if (!array)
+        return false;
+    for (size_t i = 0, j = 0; i < map->count || j < held->count;) {
+        int order = i == map->count    ? 1
+                    : j == held->count ? -1
+                                       : strcmp(map->pairs[i].key, held->pairs[j].key);
+        const struct text_pair *pair = order < 0 ? &map->pairs[i] : &held->pairs[j];
+        array[count++] = (struct tag){span_text(pair->key), span_text(pair->value)};
+        i += order <= 0;
+        j += order >= 0;
+    }
+    bool encoded = serf_encode_tags(meta, form->protocol, array, count);
+    free(array);
+    return encoded;
+}
+
+size_t tag_form_size(const struct tag_form *form)
+{
+    BUFFER(meta, form->limit);
+    return tag_form_encode(form, &meta) ? meta.size : form->limit + 1;
+}
+
+bool tag_form_add_held(struct tag_form *form, const struct text_map *held, enum held_rank last)
+{
+    for (size_t i = 0; i < held->count; i++) {
+        struct span key = span_text(held->pairs[i].key);
+        if (held_rank_of(key) <= last &&
+            !text_map_set(&form->held, key, span_text(held->pairs[i].value)))
+            return false;
+    }
+    return true;
+}
+
+/* `map` belongs to the form. Returns false if the tag does not fit. */
+static bool offer(struct tag_form *form, struct text_map *map, struct span key, struct span value)
+{
+    if (text_map_set(map, key, value) && tag_form_size(form) <= form->limit)
+        return true;
+    text_map_remove(map, key);
+    return false;
+}
+
+static void offer_held(struct tag_form *form, const struct text_map *held, enum held_rank rank)
+{
+    for (size_t i = 0; i < held->count; i++) {
+        struct span key = span_text(held->pairs[i].key), value = span_text(held->pairs[i].value);
+        if (held_rank_of(key) == rank && !offer(form, &form->held, key, value) &&
+            rank == HELD_BY_JOB)
+            text_map_set(&form->jobs_left_out, key, value);
+    }
+}
+
+/* The reason alone is not worth making the tags large. */
+static bool offer_reason(struct tag_form *form, struct span reason)
+{
+    size_t size = tag_form_size(form);
+    if (size > form->limit)
+        return false;
+    size_t spare = (size <= META_SIZE_MAX ? META_SIZE_MAX : form->limit) - size;
+    reason = utf8_prefix(reason, spare < REASON_TAG_SIZE_MAX ? spare : REASON_TAG_SIZE_MAX);
+    return reason.size == 0 || text_map_set(&form->tags, span_text(MAINTENANCE_TAG), reason);
+}
+
+static bool offer_release_tag(struct tag_form *form, const char *prefix, const char *service,
+                              const char *value)
+{
+    BUFFER(key, META_SIZE_MAX);
+    return buffer_printf(&key, "%s%s", prefix, service) &&
+           offer(form, &form->tags, buffer_span(&key), span_text(value));
+}
+
+static void offer_releases(struct tag_form *form, struct deployed_versions *versions)
+{
+    for (size_t i = 0; i < versions->count; i++) {
+        struct deployed_release *release = &versions->releases[i];
+        release->lacks_space =
+            *release->version &&
+            !offer_release_tag(form, VERSION_TAG_PREFIX, release->service, release->version);
+    }
+    for (size_t i = 0; i < versions->count; i++) {
+        struct deployed_release *release = &versions->releases[i];
+        const struct stamp_tag tag = {release->stamp, *release->complete_version != '\0',
+                                      release->outdated};
+        char value[STAMP_TAG_VALUE_SIZE];
+        release->stamp_lacks_space = (tag.stamp != 0 || tag.outdated) &&
+                                     !offer_release_tag(form, STAMP_TAG_PREFIX, release->service,
+                                                        stamp_tag_value(&tag, value));
+        release->lacks_space |= release->stamp_lacks_space;
+    }
+}
+
+bool tag_form_fill(struct tag_form *form, const struct tag_sources *sources)
+{
+    if (!text_map_copy(&form->tags, sources->required) ||
+        !tag_form_add_held(form, sources->held, HELD_BY_USER))
+        return false;
+    offer_held(form, sources->held, HELD_BY_JOB);
+    offer_releases(form, sources->versions);
+    offer_held(form, sources->held, HELD_BY_DEPLOY);
+    return offer_reason(form, sources->maintenance_reason);
+}
+
+void tag_form_fini(struct tag_form *form)
+{
+    text_map_fini(&form->tags);
+    text_map_fini(&form->held);
+    text_map_fini(&form->jobs_left_out);
+}

@@ -1,0 +1,43 @@
+/* Decides whether a change leaves space for the local member's tags in every state.
+ *
+ * The tags of the machine itself keep Serf's limit: the user's, those of its checks, and the one for
+ * maintenance. Services and jobs may go beyond it, up to LARGE_META_SIZE_MAX. */
+#ifndef AGENT_TAG_SPACE_H
+#define AGENT_TAG_SPACE_H
+
+#include "agent_tags.h"
+
+#define ALL_TAGS_TOO_LONG TAGS_TOO_LONG ", including those of services, checks and maintenance"
+
+/* Encoded sizes in bytes. Each includes the one before it. */
+struct tag_space {
+    size_t user;
+    size_t machine;
+    size_t required; /* with the services */
+    size_t with_jobs;
+};
+
+/* Measures `own` together with `checks` and the held tags. Space for maintenance is included if the
+ * machine has services or is in maintenance, and otherwise only `with_maintenance`. If memory runs
+ * out, the result does not fit. */
+struct tag_space tag_space_measure(const struct agent_tags *tags, const struct text_map *own,
+                                   const struct checks *checks, bool with_maintenance);
+
+/* Earlier releases accept these same configurations, so they must stay visible to every member. */
+static inline bool tag_space_has_short_form(const struct tag_space *space)
+{
+    return space->required <= META_SIZE_MAX;
+}
+
+/* Returns the limit for the full form, which shares the metadata with any short form. */
+static inline size_t tag_space_limit(const struct tag_space *space)
+{
+    return LARGE_META_SIZE_MAX - (tag_space_has_short_form(space) ? META_SIZE_MAX : 0);
+}
+
+/* Returns false, with the reason and ERROR_TAGS_FULL in `error`, if `wanted` exceeds a limit, or
+ * would take something from the view of a live member that runs an earlier release. */
+bool tag_space_check(const struct agent_tags *tags, const struct tag_space *wanted,
+                     struct buffer *error);
+
+#endif

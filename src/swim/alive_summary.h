@@ -1,0 +1,38 @@
+/* Puts alive messages into datagrams, whatever the size of their metadata.
+ *
+ * Large metadata (meta.h) never travels in a datagram, which would need IP fragments and crowd out
+ * other gossip. A *summary* takes the place of such a message: it has the same fields, with a hash
+ * instead of the metadata. meta_fetch.h describes what its receiver does.
+ *
+ * A summary is wrapped in a nack without a sequence number, which other implementations drop
+ * silently. HashiCorp Serf is served by meta_push.h instead. */
+#ifndef SWIM_ALIVE_SUMMARY_H
+#define SWIM_ALIVE_SUMMARY_H
+
+#include "datagram.h"
+
+enum {
+    META_HASH_SIZE = 8,
+    /* The members that get a summary directly. Each may then connect, so this stays below the limit
+     * for incoming streams. The others get it by gossip, and fetch from whoever told them. */
+    SUMMARY_RECIPIENTS_MAX = 128,
+};
+
+/* Returns whether `hash`, from a summary, is that of this metadata. */
+bool alive_summary_matches(struct span hash, struct span meta);
+
+/* Appends the alive message or its summary, type byte first. A failure is recorded in
+ * out->failed. */
+void alive_write_for_datagram(const struct identity *identity, uint32_t incarnation,
+                              struct buffer *out);
+
+/* Send the local member's alive message directly, in the form that each recipient needs. The first
+ * overwrites swim->scratch. */
+void alive_send_to_live(struct swim *swim, enum recipients recipients);
+void alive_send_to_member(struct swim *swim, uint32_t member);
+
+/* Returns the alive message, with META_OMITTED in place of large metadata. */
+struct alive_message alive_without_large_meta(const struct identity *identity,
+                                              uint32_t incarnation);
+
+#endif

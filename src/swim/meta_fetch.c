@@ -1,0 +1,162 @@
+/* Fetches of one member's large metadata (see meta_fetch.h). */
+#include "meta_fetch.h"
+
+#include "alive_summary.h"
+#include "state.h"
+#include "swim_internal.h"
+#include "swim_log.h"
+#include "validate.h"
+
+#include <assert.h>
+
+static void apply(struct swim *swim, const struct endpoint *from, const struct alive_message *alive)
+{
+    if (state_apply_alive(swim, from, alive, true))
+        anti_entropy_note_arrivals(swim, 1, false);
+}
+
+/* --- starting a fetch --- */
+
+/* A source that has crashed or is behind a firewall must not keep others from being asked. */
+static bool is_overdue(const struct swim *swim, const struct swim_stream *fetch)
+{
+    return swim->core->now - fetch->started >= swim->config.probe_timeout;
+}
+
+static bool is_being_fetched(const struct swim *swim, const struct alive_message *summary,
+                             const struct endpoint *source)
+{
+    EACH_NUMBERED (const struct swim_stream, stream, stream_table_all(swim))
+        if (stream->kind == STREAM_KIND_META_FETCH &&
+            stream->fetched_incarnation >= summary->incarnation &&
+            span_equal(stream_peer_name(stream), summary->node) &&
+            (!is_overdue(swim, stream) || endpoint_equal(&stream->remote, source)))
+            return true;
+    return false;
+}
+
+/* At the limit, the oldest fetch is given up if it is overdue. */
+static bool reserve_fetch(struct swim *swim)
+{
+    const struct swim_stream *oldest = NULL;
+    uint32_t count = 0;
+    EACH_NUMBERED (const struct swim_stream, stream, stream_table_all(swim)) {
+        if (stream->kind != STREAM_KIND_META_FETCH)
+            continue;
+        count++;
+        if (!oldest || stream->started < oldest->started)
+            oldest = stream;
+    }
+    if (!oldest || count < META_FETCHES_MAX)
+        return true;
+    if (is_overdue(swim, oldest)) {
+        stream_table_close(swim, oldest->id);
+        return true;
+    }
+    core_log_limited(swim->core, LIMITED_LIMIT, LOG_LEVEL_DEBUG,
+                     "memberlist: Not fetching tags yet: %u fetches at once are the limit", count);
+    return false;
+}
+
+static void start_fetch(struct swim *swim, const struct endpoint *from,
+                        const struct alive_message *summary, const struct endpoint *subject)
+{
+    struct core *core = swim->core;
+    /* Behind NAT, nothing listens at the source address of a datagram. */
+    const struct endpoint *source =
+        core_alive_member_at(core, from) != MEMBER_NONE ? from : subject;
+    if (is_being_fetched(swim, summary, source) || !reserve_fetch(swim))
+        return;
+    struct atom *wanted = identity_intern(core->pool, summary->node, summary->address,
+                                          summary->port, SPAN_EMPTY, summary->versions.data);
+    if (!wanted)
+        return;
+    struct swim_stream *stream = stream_table_dial(swim, STREAM_KIND_META_FETCH, source, wanted,
+                                                   core->now + swim->config.tcp_timeout);
+    if (stream)
+        stream->fetched_incarnation = summary->incarnation;
+    intern_release(core->pool, wanted);
+}
+
+/* Applies the summary if the table has its metadata. Returns whether it did. */
+static bool apply_if_known(struct swim *swim, const struct endpoint *from,
+                           struct alive_message summary, uint32_t member)
+{
+    struct atom *known = member_at(&swim->core->table, member)->identity;
+    if (!alive_summary_matches(summary.meta, identity_meta(identity_of(known))))
+        return false;
+    summary.meta = identity_meta(identity_of(intern_retain(known)));
+    apply(swim, from, &summary);
+    intern_release(swim->core->pool, known);
+    return true;
+}
+
+void meta_fetch_on_summary(struct swim *swim, const struct endpoint *from, struct span encoded)
+{
+    struct alive_message summary;
+    struct endpoint subject;
+    if (large_meta_support_of(identity_versions(local_identity(swim))) != LARGE_META_ACCEPTED)
+        return;
+    if (!message_read(encoded, &alive_structure, &summary) || summary.meta.size != META_HASH_SIZE ||
+        large_meta_support_of(summary.versions) != LARGE_META_ACCEPTED) {
+        swim_log_malformed(swim, from, "alive summary");
+        return;
+    }
+    uint32_t member = member_table_find(&swim->core->table, summary.node);
+    bool is_self = member == swim->core->self;
+    if (!validate_alive(swim, from, &summary, is_self, &subject))
+        return;
+    if (member != MEMBER_NONE &&
+        ((!is_self && state_is_old_news(swim, member, &subject, summary.incarnation)) ||
+         apply_if_known(swim, from, summary, member)))
+        return;
+    if (is_self) /* To refute it, it is enough to know that the metadata differs. */
+        apply(swim, from, &summary);
+    else
+        start_fetch(swim, from, &summary, &subject);
+}
+
+/* --- the exchange --- */
+
+bool meta_fetch_send_request(struct swim *swim, const struct swim_stream *stream)
+{
+    assert(stream->kind == STREAM_KIND_META_FETCH);
+    const struct push_pull_header header = {.partial = true, .member = stream_peer_name(stream)};
+    return stream_send_structure(swim, stream, MESSAGE_PUSH_PULL, &push_pull_header_structure,
+                                 &header);
+}
+
+void meta_fetch_on_request(struct swim *swim, const struct swim_stream *stream, struct span name)
+{
+    uint32_t member = swim_find_member(swim, name);
+    const struct member_record *record =
+        member == MEMBER_NONE ? NULL : member_at(&swim->core->table, member);
+    bool is_listed = record && member_is_live(record) && record->incarnation > 0;
+    const struct push_pull_header header = {.partial = true, .nodes = is_listed};
+    BUFFER(reply, PACKET_SIZE_MAX);
+    message_write(&reply, MESSAGE_PUSH_PULL, &push_pull_header_structure, &header);
+    if (is_listed)
+        identity_write_state(identity_of(record->identity), record->incarnation, NODE_ALIVE,
+                             &reply);
+    if (!reply.failed)
+        stream_send(swim, stream, buffer_span(&reply));
+    stream_table_close(swim, stream->id);
+}
+
+void meta_fetch_on_reply(struct swim *swim, const struct swim_stream *stream)
+{
+    assert(stream->kind == STREAM_KIND_META_FETCH);
+    struct push_pull_reader reply;
+    struct push_node_state node;
+    if (push_pull_open(&reply, stream_reader_message(&stream->reader)) &&
+        push_pull_next(&reply, &node) && node.state == NODE_ALIVE &&
+        span_equal(node.name, stream_peer_name(stream)))
+        apply(swim, &stream->remote,
+              &(struct alive_message){.incarnation = node.incarnation,
+                                      .node = node.name,
+                                      .address = node.address,
+                                      .port = node.port,
+                                      .meta = node.meta,
+                                      .versions = node.versions});
+    stream_table_close(swim, stream->id);
+}

@@ -1,0 +1,26 @@
+/* Receives summaries (alive_summary.h), and fetches the large metadata that they stand for.
+ *
+ * If the hash is that of the metadata in the table, the summary is a complete alive message. A
+ * refutation therefore needs nothing but UDP. Otherwise the receiver asks the sender for that one
+ * member over TCP, and gossips the summary only once it can answer the same question.
+ *
+ * Nothing is queued or retried here. Gossip repeats each summary from several senders, and state
+ * digests reveal what is still missing after that. */
+#ifndef SWIM_META_FETCH_H
+#define SWIM_META_FETCH_H
+
+#include "stream_table.h"
+
+enum { META_FETCHES_MAX = 32 }; /* at once; half of the streams that are reserved for dialing */
+
+/* Handles the encoded summary in a datagram. */
+void meta_fetch_on_summary(struct swim *swim, const struct endpoint *from, struct span encoded);
+
+/* Sends the request on a stream that has just connected. Returns false if memory runs out. */
+bool meta_fetch_send_request(struct swim *swim, const struct swim_stream *stream);
+
+/* Answer a request for the named member, or apply a reply. Both close the stream. */
+void meta_fetch_on_request(struct swim *swim, const struct swim_stream *stream, struct span name);
+void meta_fetch_on_reply(struct swim *swim, const struct swim_stream *stream);
+
+#endif

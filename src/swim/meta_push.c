@@ -1,0 +1,123 @@
+/* Pushes of large metadata to HashiCorp Serf agents (see meta_push.h). */
+#include "meta_push.h"
+
+#include "swim_internal.h"
+
+#include <assert.h>
+
+static bool is_pushed(const struct member_record *record)
+{
+    return member_is_live(record) && record->incarnation > 0 &&
+           meta_needs_large(identity_meta(identity_of(record->identity)));
+}
+
+static bool pushes_itself(const struct swim *swim)
+{
+    return is_pushed(member_at(&swim->core->table, swim->core->self));
+}
+
+static bool is_recipient(const struct member_record *record)
+{
+    return member_is_live(record) &&
+           large_meta_support_of(identity_versions(identity_of(record->identity))) ==
+               LARGE_META_UNKNOWN;
+}
+
+void meta_push_schedule(struct swim *swim)
+{
+    swim->meta_push.timer.kind = TIMER_META_PUSH;
+    if (timer_heap_reserve(&swim->core->timers, 1))
+        timer_set(&swim->core->timers, &swim->meta_push.timer, swim->core->now);
+}
+
+static void add_recipient(struct swim *swim, struct member_record *record)
+{
+    if (!is_recipient(record))
+        return;
+    record->awaits_push = true;
+    meta_push_schedule(swim);
+}
+
+void meta_push_to(struct swim *swim, uint32_t member)
+{
+    if (pushes_itself(swim))
+        add_recipient(swim, member_at(&swim->core->table, member));
+}
+
+void meta_push_to_all(struct swim *swim)
+{
+    if (!pushes_itself(swim))
+        return;
+    for (uint32_t member = 0; member < swim->core->table.slot_count; member++)
+        add_recipient(swim, member_at(&swim->core->table, member));
+}
+
+/* Counts the pushes to an address, or all if it is NULL. */
+static uint32_t count_pushes(const struct swim *swim, const struct endpoint *to)
+{
+    uint32_t count = 0;
+    EACH_NUMBERED (const struct swim_stream, stream, stream_table_all(swim))
+        count +=
+            stream->kind == STREAM_KIND_META_PUSH && (!to || endpoint_equal(&stream->remote, to));
+    return count;
+}
+
+/* The timeout is short, so that a refutation behind a stuck push is still in time. */
+static struct swim_stream *dial(struct swim *swim, const struct endpoint *to)
+{
+    return stream_table_dial(swim, STREAM_KIND_META_PUSH, to, NULL,
+                             swim->core->now + swim->config.suspicion_time / 2);
+}
+
+void meta_push_on_timer(struct swim *swim)
+{
+    const struct member_table *table = &swim->core->table;
+    uint32_t count = count_pushes(swim, NULL), last = swim->meta_push.position;
+    if (!pushes_itself(swim))
+        return;
+    for (uint32_t step = 1; step <= table->slot_count && count < META_PUSHES_MAX; step++) {
+        uint32_t member = (last + step) % table->slot_count;
+        struct member_record *record = member_at(table, member);
+        if (!record->awaits_push || !is_recipient(record))
+            continue;
+        struct endpoint to = member_endpoint(table, member);
+        if (count_pushes(swim, &to) > 0)
+            continue;
+        if (!dial(swim, &to))
+            return;
+        record->awaits_push = false;
+        swim->meta_push.position = member;
+        count++;
+    }
+}
+
+void meta_push_omitted(struct swim *swim, const struct endpoint *to)
+{
+    struct swim_stream *stream = count_pushes(swim, NULL) < META_PUSHES_MAX ? dial(swim, to) : NULL;
+    if (stream)
+        stream->pushes_omitted = true;
+}
+
+bool meta_push_send(struct swim *swim, const struct swim_stream *stream)
+{
+    assert(stream->kind == STREAM_KIND_META_PUSH);
+    const struct member_table *table = &swim->core->table;
+    uint32_t first = stream->pushes_omitted ? 0 : swim->core->self;
+    uint32_t end = stream->pushes_omitted ? table->slot_count : first + 1;
+    struct push_pull_header header = {0};
+    for (uint32_t member = first; member < end; member++)
+        header.nodes += is_pushed(member_at(table, member));
+    BUFFER(message, OUTBOX_BYTES_MAX);
+    message_write(&message, MESSAGE_PUSH_PULL, &push_pull_header_structure, &header);
+    for (uint32_t member = first; member < end; member++)
+        if (is_pushed(member_at(table, member)))
+            identity_write_state(member_identity(table, member),
+                                 member_at(table, member)->incarnation, NODE_ALIVE, &message);
+    return !message.failed && stream_send(swim, stream, buffer_span(&message));
+}
+
+void meta_push_on_reply(struct swim *swim, const struct swim_stream *stream)
+{
+    stream_table_close(swim, stream->id);
+    meta_push_schedule(swim);
+}

@@ -1,0 +1,87 @@
+/* Joins without large metadata (see short_state.h). */
+#include "short_state.h"
+
+#include "swim_internal.h"
+
+/* A request does not say which of its members has sent it. */
+static bool requester_accepts(const struct swim_stream *stream)
+{
+    struct push_pull_reader request;
+    struct push_node_state node;
+    bool all_accept = push_pull_open(&request, stream_reader_message(&stream->reader));
+    if (!all_accept)
+        return false;
+    while (push_pull_next(&request, &node)) {
+        if (meta_is_large(node.meta))
+            return true;
+        if (node.state == NODE_ALIVE)
+            all_accept &= large_meta_support_of(node.versions) == LARGE_META_ACCEPTED;
+    }
+    return all_accept;
+}
+
+bool short_state_is_needed(const struct swim *swim, const struct swim_stream *stream)
+{
+    const struct member_table *table = &swim->core->table;
+    if (table->large_meta_bytes == 0)
+        return false;
+    if (stream->kind == STREAM_KIND_INCOMING)
+        return !requester_accepts(stream);
+    if (meta_needs_large(identity_meta(local_identity(swim))))
+        return false; /* a member cannot join without listing itself */
+    uint32_t peer = core_alive_member_at(swim->core, &stream->remote);
+    return peer == MEMBER_NONE ||
+           large_meta_support_of(identity_versions(member_identity(table, peer))) !=
+               LARGE_META_ACCEPTED;
+}
+
+uint32_t short_state_count_omitted(const struct swim *swim)
+{
+    const struct member_table *table = &swim->core->table;
+    uint32_t count = 0;
+    for (uint32_t member = 0; member < table->slot_count; member++)
+        count += member_at(table, member)->in_swim &&
+                 meta_needs_large(identity_meta(member_identity(table, member)));
+    return count;
+}
+
+void short_state_write_member(const struct member_record *record, enum node_state state,
+                              struct buffer *out)
+{
+    const struct identity *identity = identity_of(record->identity);
+    bool is_live = state == NODE_ALIVE || state == NODE_SUSPECT;
+    const struct push_node_state node = {
+        .name = identity_name(identity),
+        .address = identity_address(identity),
+        .port = identity->port,
+        .meta = meta_shortest(identity_meta(identity)),
+        .incarnation = record->incarnation - is_live, /* see local_raise_incarnation */
+        .state = state,
+        .versions = identity_versions(identity),
+    };
+    if (!meta_is_large(node.meta))
+        msgpack_write_structure(out, &push_node_state_structure, MSGPACK_GOSSIP, &node);
+}
+
+/* The omitted members push to each agent that arrives, but do not notice a quick restart. */
+static void follow_up_reply(struct swim *swim, const struct swim_stream *stream)
+{
+    struct push_pull_reader request;
+    struct push_node_state node;
+    if (!push_pull_open(&request, stream_reader_message(&stream->reader)) ||
+        request.header.nodes != 1 || !push_pull_next(&request, &node))
+        return;
+    struct endpoint requester;
+    if (large_meta_support_of(node.versions) == LARGE_META_UNKNOWN &&
+        endpoint_from_bytes(&requester, node.address, node.port) &&
+        short_state_count_omitted(swim) > 0)
+        meta_push_omitted(swim, &requester);
+}
+
+void short_state_follow_up(struct swim *swim, const struct swim_stream *stream)
+{
+    if (stream->kind == STREAM_KIND_INCOMING)
+        follow_up_reply(swim, stream);
+    else if (!stream->push_pull.reached_self)
+        swim_push_pull_with(swim, &stream->remote);
+}
