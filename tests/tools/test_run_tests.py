@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from agents import OURS, wait_until
+from runner_tree import TOOLS, add_tool, run, write
 from testrunner import cpus, reaper, schedule, suites, threads
 from testrunner.artifacts import ARTIFACTS
 from testrunner.tally import Tally
 
 pytestmark = pytest.mark.unsanitized  # it runs no agent
 
-TOOLS = Path(__file__).parents[2] / "tools"
 STALLS_ONCE = """
 import time
 
@@ -30,29 +30,6 @@ def test_when_the_process_got_no_cpu():
         print("the log of", "an agent")
         assert len(tried) == 2
 """
-
-
-@pytest.fixture
-def tree(tmp_path, monkeypatch):
-    monkeypatch.delenv("TEST_ALL", raising=False)
-    shutil.copytree(TOOLS / "testrunner", tmp_path / "tools/testrunner")
-    for name in ("run-tests", "search_path.py"):
-        shutil.copy(TOOLS / name, tmp_path / "tools")
-    (tmp_path / "meson.build").write_text(
-        "project('nothing')\ncustom_target(output: 'product', command: ['echo'], capture: true)\n")
-    (tmp_path / "meson_options.txt").touch()
-    (tmp_path / "tests/tools").mkdir(parents=True)
-    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers =\n slow\n artifact\n unsanitized\n")
-    return tmp_path
-
-
-def write(tree, name, text):
-    (tree / "tests/tools" / name).write_text(text)
-
-
-def run(tree, *stages):
-    return subprocess.run([sys.executable, tree / "tools/run-tests", *stages], capture_output=True, text=True,
-                          check=False)
 
 
 def test_failures_are_reported_at_once_and_can_be_rerun_alone(tree):
@@ -213,11 +190,6 @@ def test_skipped_tests_are_reported_in_one_line_per_reason(tree):
         "6 tests in test_chart, test_values: helm is missing", "tests/tools/test_root.py: test_a: it needs root"]
 
 
-def add_tool(tree, name, script=""):
-    (tree / "tools" / name).write_text(f"#!/bin/sh\n{script}\n")
-    (tree / "tools" / name).chmod(0o755)
-
-
 @pytest.mark.parametrize("link_status", [0, 1])
 def test_the_packaging_stage_always_builds_and_tests_the_release_but_no_other_artifact(tree, link_status):
     add_tool(tree, "build-release", f"touch release-was-built; exit {link_status}")
@@ -231,23 +203,6 @@ def test_the_packaging_stage_always_builds_and_tests_the_release_but_no_other_ar
         assert done.returncode == link_status, done.stdout + done.stderr
         assert re.findall(r"(?m)^failed: (.*)", done.stdout) == ["release"] * link_status
         assert ("tests/tools/test_release.py: 1 passed" in done.stdout) == (link_status == 0)
-
-
-@pytest.fixture
-def whole_tree(tree):
-    """A tree with a unit test, a simulator and a test file of each kind. Each file notes which build it was given."""
-    add_tool(tree, "sim-digests")
-    add_tool(tree, "build-release")
-    (tree / "tests/tour").mkdir()
-    (tree / "tests/tour/tour.py").write_text("print('ok - a step')\n")
-    with open(tree / "meson.build", "a") as rules:
-        rules.write("test('unit', find_program('true'))\n"
-                    "configure_file(input: 'tools/sim-digests', output: 'serf-sim', copy: true)\n")
-    for path in ("agent/test_feature.py", "lint/test_rule.py", "manifests/test_chart.py"):
-        (tree / "tests" / path).parent.mkdir()
-        (tree / "tests" / path).write_text("import os\n\ndef test_a():\n    with open('ran', 'a') as file:\n"
-                                           "        print(__name__, os.environ['CSERF_BINARY'].split('/')[-2], file=file)\n")
-    return tree
 
 
 def test_the_default_run_tests_the_features_with_a_single_build(whole_tree):
@@ -391,8 +346,8 @@ def last_screen(done):
 
 
 def repeat(tree, done):
-    """Runs the command that the summary gives. It must work on another machine, without the list of failures."""
-    (tree / "build/failed-tests").unlink()
+    """Runs the command that the summary gives. It must work on another machine, without the saved results."""
+    shutil.rmtree(tree / "build/test-runs")
     return subprocess.run(re.search(r"to repeat it: (.*)", last_screen(done))[1], shell=True, cwd=tree, capture_output=True,
                           text=True, check=False)
 
@@ -407,11 +362,12 @@ def check_last_screen(tree, stage, *expected):
     ("suites", "assert len(text) == 1", ["test_bad[a 'b']", "test_one.py:6: assert len(text) == 1", "assert 5 == 1"]),
     ("suites", r"assert not text, 'a.c:%d: unused\n' % 7 * 99", ["test_bad", "a.c:7: unused"]),
     ("suites", "os._exit(9)", ["exited with 9 during test_bad"]),
+    ("suites", "os._exit(0)", ["exited with 0 during test_bad"]),
     ("suites", "(", ["test_one.py", "SyntaxError"]),
     ("suites-asan", "assert 'build-asan' not in os.environ['CSERF_BINARY']", ["test_bad", "'build-asan' not in"]),
     ("suites-asan", "os.system('sleep 0.1; (echo SUMMARY: AddressSanitizer: overflow; seq 99) >${ASAN_OPTIONS##*=}.1')",
      ["sanitizer report during test_bad", "AddressSanitizer: overflow"]),
-], ids=["assertion", "linter", "crash", "syntax", "sanitized", "report"])
+], ids=["assertion", "linter", "crash", "exit", "syntax", "sanitized", "report"])
 def test_the_last_screen_explains_a_failed_pytest_file(tree, stage, statement, expected):
     write(tree, "test_one.py", f"""import os, pytest
 
@@ -464,9 +420,9 @@ def test_the_last_screen_explains_a_scenario_that_fails_among_others(whole_tree,
 
 
 def test_a_job_that_raises_an_exception_fails_the_run(whole_tree):
-    write(whole_tree, "test_one.py", "def test_good():\n    pass\n")
-    (whole_tree / "tools/build-release").unlink()
-    check_last_screen(whole_tree, "packaging", "FileNotFoundError", "tools/build-release")
+    done = run(whole_tree, "lint", "fuzz")
+    for screen in (last_screen(done), last_screen(repeat(whole_tree, done))):
+        assert "FileNotFoundError" in screen and "tools/run-fuzzers" in screen
 
 
 # --- The number of jobs ---
@@ -496,3 +452,47 @@ def test_one_cpu_runs_six_files_at_once_unless_test_jobs_is_set(monkeypatch, val
                            "from testrunner import schedule; print(schedule.WAITING_AT_ONCE)"], cwd=TOOLS, capture_output=True,
                           text=True, check=False)
     assert (done.stdout + done.stderr).startswith(expected)
+
+
+# --- Slow tests and durations ---
+
+MIXED = ("import pytest\n\ndef test_a():\n    pass\n\n"
+         "@pytest.mark.slow\n@pytest.mark.parametrize('n', range(4))\ndef test_b(n):\n    pass\n")
+
+
+def counts_by_job(done):
+    return dict(re.findall(r"\] tests/tools/(.*): (\d+) passed", done.stdout))
+
+
+def test_slow_tests_are_sharded_and_recorded_apart_from_the_others(tree, monkeypatch):
+    write(tree, "test_a.py", MIXED)
+    durations = tree / "tests/durations.json"
+    durations.write_text('{"tests/tools/test_a.py": 0.5, "tests/tools/test_a.py (slow tests)": 150.5}')
+    run(tree, "--record", "suites")
+    assert ": 0.5" not in durations.read_text() and ": 150.5" in durations.read_text()
+    monkeypatch.setenv("TEST_ALL", "1")
+    assert counts_by_job(run(tree, "suites")) == {
+        "test_a.py": "1", "test_a.py 1/2 (slow tests)": "2", "test_a.py 2/2 (slow tests)": "2"}
+    assert run(tree, "--record-saved").returncode == 0
+    assert ": 150.5" not in durations.read_text()
+
+
+def test_a_slow_test_runs_even_if_its_file_does_not_show_the_marker(tree):
+    write(tree, "test_a.py", MIXED.replace("pytest.mark.slow", "getattr(pytest.mark, 'slow')"))
+    assert counts_by_job(run(tree, "test_a.py")) == {"test_a.py": "5"}
+
+
+def test_a_file_without_a_duration_is_sharded_by_its_number_of_tests(tree):
+    write(tree, "test_new.py", "".join(f"\ndef test_{number}():\n    pass\n" for number in range(16)))
+    assert counts_by_job(run(tree, "suites")) == {"test_new.py 1/2": "8", "test_new.py 2/2": "8"}
+
+
+def test_the_machines_of_ci_are_only_those_of_the_readme():
+    assert [path for path in suites.files() if suites.stage(path) == "machines" and not suites.artifact(path)] == [
+        "tests/machines/test_readme.py"]
+
+
+def test_every_file_that_boots_a_machine_is_in_tests_machines():
+    booting = [path for path in suites.files()
+               if re.search(r"(?m)^from machine import .*(booted|installed)", (TOOLS.parent / path).read_text())]
+    assert {Path(path).parent.name for path in booting} == {"machines"}

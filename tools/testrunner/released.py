@@ -4,7 +4,8 @@ The tests come from git, in the layout that they had then. They are changed only
 where a reviewer sees each change, and to know the fields that the HTTP API has gained.
 
 They run in two copies of that release. One keeps its manifests, which must still work with the current program. The
-other gets the current manifests, charts and alert rules, for the tests of those."""
+other gets the current manifests, charts and alert rules, for the tests of those. Tests that install a package get the
+current one."""
 
 import ast
 import dataclasses
@@ -14,20 +15,23 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
-from testrunner import suites
+from testrunner import artifacts, suites
 from testrunner.schedule import Job
-from testrunner.tally import ROOT, Tally, run
+from testrunner.tally import ALL, ROOT, Tally, run
 
 ACCEPTED = os.path.join(ROOT, "tests", "accepted_differences.txt")
 # These files test that release's source tree, developer tools or artifacts, and not the program.
 NOT_OF_THE_PROGRAM = ("tests/lint/*", *(f"*/test_{name}.py" for name in """
     alerts base_and_chart chart* compose dependencies dist dockerfile image* install* manifests mechanisms mutate
-    other_systems packages production protocol_pages publishing real_* release* run_tests scenarios simulator
-    upgrades walkthrough written_settings""".split()))
+    other_systems protocol_pages publishing real_* release release_arm* release_check release_files release_power_cut
+    released_library run_tests* scenarios simulator upgrades walkthrough written_settings""".split()))
+# In this file, only the tests with this fixture install a package. The others compare it with the source, or run make.
+PACKAGE_TESTS, INSTALLING_FIXTURE = "tests/packaging/test_packages.py", "debian"
+EARLIER_PACKAGES = "packages of the release before the last"
 MANIFESTS = ("kubernetes", "packaging/serf.rules.yml")
 OF_THE_MANIFESTS = tuple(f"*/test_{name}.py" for name in """
     alerts base_and_chart chart* manifests monitoring prometheus_alerts sidecar sidecar_sharing upgrades""".split())
@@ -38,9 +42,9 @@ OPENAPI = "docs/openapi.json"
 LIBRARY = "tests/packaging/test_released_library.py"  # builds that release's C tests against the current libcserf
 
 
-def accepted() -> tuple[str, list[tuple[str, str]]]:
+def accepted(path: str = ACCEPTED) -> tuple[str, list[tuple[str, str]]]:
     """Returns the commit of the last release, and its accepted differences as (place, reason)."""
-    with open(ACCEPTED, encoding="utf-8") as file:
+    with open(path, encoding="utf-8") as file:
         release, *lines = [line.strip() for line in file if line.strip() and not line.startswith("#")]
     entries = [re.split(r"\s{2,}", line, maxsplit=1) for line in lines]
     return release.split()[-1], [(place, "".join(reason)) for place, *reason in entries]
@@ -135,6 +139,28 @@ def use_current_manifests(tree: str) -> None:
             path.write_bytes(current.sub(expected, path.read_bytes()))
 
 
+def predecessor(tree: str) -> str:
+    return accepted(os.path.join(tree, "tests", "accepted_differences.txt"))[0]
+
+
+def keep_predecessor(tree: str) -> None:
+    """Released tests expect what they call the last release to lack their new features, so it must stay the same commit."""
+    commit = predecessor(tree)
+    for path in Path(tree).glob("tests/*/*.py"):
+        if path.parent.name != "tools":
+            text = path.read_text("utf-8").replace("= accepted()[0]", f"= '{commit}'")
+            path.write_text(re.sub("released-packages(?!-)", f"released-packages-{commit[:7]}", text), "utf-8")
+
+
+def installing_tests(tree: str) -> tuple[str, ...]:
+    module = ast.parse(Path(tree, PACKAGE_TESTS).read_bytes())
+    tests = tuple(f"{PACKAGE_TESTS}::{node.name}" for node in module.body if isinstance(node, ast.FunctionDef)
+                  and node.name.startswith("test_") and INSTALLING_FIXTURE in [argument.arg for argument in node.args.args])
+    if not tests:
+        sys.exit(f"no released test in {PACKAGE_TESTS} has the fixture '{INSTALLING_FIXTURE}'; update {__file__}")
+    return tests
+
+
 def matches(path: str, patterns: Sequence[str]) -> bool:
     return any(fnmatch.fnmatch(path, pattern) for pattern in patterns)
 
@@ -150,6 +176,7 @@ def unpack(commit: str, tree: str, differences: Collection[tuple[str, str]]) -> 
     for name in ("build", ".git"):
         os.symlink(os.path.join(ROOT, name), os.path.join(tree, name))
     bring_up_to_date(tree, differences)
+    keep_predecessor(tree)
     return True
 
 
@@ -163,23 +190,37 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
         yield Job(name, lambda: Tally(skips=[(name, reason)]))
         return
     use_current_manifests(manifests_tree)
-    if not only:
-        yield suites.job(LIBRARY, "build")
+    os.symlink(os.path.join(ROOT, "dist"), os.path.join(program_tree, "dist"))
     paths = suites.files(program_tree)
-    runs = [(path, program_tree, "") for path in paths if not matches(path, NOT_OF_THE_PROGRAM)]
-    runs += [(path, manifests_tree, ", on the current manifests") for path in paths if matches(path, OF_THE_MANIFESTS)]
-    for path, tree, suffix in runs:
-        chosen = [test for test in only if test.partition("::")[0] == path]
-        if only and not chosen:
-            continue
-        for job in [suites.job(path, "build", tests=chosen, tree=tree)] if only else suites.jobs([path], tree=tree):
-            yield dataclasses.replace(job, name=f"{job.name} of the last release{suffix}",
-                                      run=partial(without_accepted, job, dict(differences)))
+    files = [suites.Selection(path, tree=program_tree, origin="of the last release",
+                              tests=installing_tests(program_tree) if path == PACKAGE_TESTS else ())
+             for path in paths if not matches(path, NOT_OF_THE_PROGRAM)]
+    files += [suites.Selection(path, tree=manifests_tree, origin="of the last release, on the current manifests")
+              for path in paths if matches(path, OF_THE_MANIFESTS)]
+    found = [job for file in files for job in jobs_of_file(file, only, dict(differences))]
+    if any(EARLIER_PACKAGES in job.after for job in found):
+        yield Job(EARLIER_PACKAGES, partial(artifacts.then, Tally(), "released", "tools/build-released", "packages",
+                                            predecessor(program_tree)), cpu_bound=True)
+    yield from found
 
 
-def without_accepted(job: Job, reasons: dict[str, str]) -> Tally:
+def jobs_of_file(file: suites.Selection, only: Sequence[str], reasons: dict[str, str]) -> Iterator[Job]:
+    """Nearly every test that installs a package is slow, so those run even outside `make test-all`."""
+    installs = suites.needs_packages(file.path, file.tree)
+    if not only or file.path in only:
+        found = list(suites.jobs_of_file(file, slow=ALL or installs or bool(only)))
+    else:
+        chosen = [test for test in only if test.partition("::")[0] == file.path]
+        found = [suites.job_of_tests(file, chosen)] if chosen else []
+    for job in found:
+        runner = partial(without_accepted, job.run_without or job.run, reasons)
+        yield dataclasses.replace(job, run=runner, run_without=runner if job.run_without else None,
+                                  after=(*job.after, EARLIER_PACKAGES) if installs else job.after)
+
+
+def without_accepted(run_job: Callable[..., Tally], reasons: dict[str, str], *arguments: object) -> Tally:
     """Runs the job, and counts its accepted failures as skipped."""
-    tally = job.run()
+    tally = run_job(*arguments)
     output = next((failure.output for failure in tally.failures if failure.output), "")
     kept = []
     for failure in tally.failures:

@@ -3,21 +3,21 @@
 There are two pools. Builds, simulations and fuzzers are CPU-bound, so one runs per CPU. Test files with real agents
 mostly wait for protocol timers, so many run at once; but no new one starts while the machine is overloaded."""
 
-import itertools
 import json
 import os
+import re
 import shlex
 import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
-from testrunner import reasons, stalls
+from testrunner import reasons, source, stalls
 from testrunner.tally import CPUS, ROOT, Tally, log
 
-DURATIONS = os.path.join(ROOT, "tests", "durations.json")  # {job: seconds}, written by --record
+DURATIONS = os.path.join(ROOT, source.DURATIONS)  # {Job.whole: seconds}
 DEFAULT_S = 20.0  # for a job without a recorded duration
 # The estimate starts as if the machine had matched the recorded durations for this long, because the first few jobs
 # say little about its speed.
@@ -36,34 +36,58 @@ class Job:
     cpu_bound: bool = False
     after: tuple[str, ...] = ()  # jobs that must finish first; those that are not in this schedule count as finished
     parts: int = 1               # the number of shards of its test file
+    guess_s: float = DEFAULT_S   # for all shards together, if no duration is recorded
+    # The rest lets a later attempt leave out what has passed.
+    suite: str = ""  # names the tests that the job selects from, if it reports Tally.tests
+    run_without: Callable[[Collection[str]], Tally] | None = None  # like `run`, but without these keys of Tally.tests
+    # A digest of a suite's files, or of an artifact and its source. A build without one runs whenever another job needs it.
+    fingerprint: Callable[[], str] = str
+    earlier: tuple[str, ...] = ()  # the commits, other than the current source, on which the omitted tests have passed
 
     @property
     def whole(self) -> str:
         """The name without the shard number, which is the key in tests/durations.json."""
-        return self.name.split()[0] if self.name.startswith("tests/") else self.name
+        return re.sub(r" \d+/\d+", "", self.name) if self.parts > 1 else self.name
 
 
-def known_durations() -> dict[str, float]:
+def known_durations(path: str = DURATIONS) -> dict[str, float]:
     try:
-        with open(DURATIONS, encoding="utf-8") as file:
+        with open(path, encoding="utf-8") as file:
             return dict(json.load(file))
     except FileNotFoundError:
         return {}
 
 
-class Schedule:
-    """One round of jobs. `broken` collects the names of failed jobs across rounds."""
+def record(durations: dict[str, float]) -> None:
+    """Saves durations, which decide the order and the sharding of later runs."""
+    merged = known_durations() | durations
+    with open(DURATIONS, "w", encoding="utf-8") as file:
+        json.dump(dict(sorted(merged.items())), file, indent=1)
+        file.write("\n")
 
-    def __init__(self, jobs: Sequence[Job], broken: set[str], parallel: bool = True):
+
+def failure_of_runner(name: str, error: Exception) -> Tally:
+    """An exception would otherwise end only its thread, and the run could pass without the job."""
+    return Tally().fail(name, "", traceback.format_exc(), f"{type(error).__name__}: {error}", shlex.join(sys.argv))
+
+
+class Schedule:
+    """One round of jobs. `broken` collects the names of failed jobs across rounds. `save` gets each job as it ends,
+    with its result and its seconds."""
+
+    def __init__(self, jobs: Sequence[Job], broken: set[str], parallel: bool = True,
+                 save: Callable[[Job, Tally, float], None] = lambda *_: None):
         jobs = list({job.name: job for job in jobs}.values())
         durations = known_durations()
-        self.seconds = {job.name: durations.get(job.whole, DEFAULT_S) / job.parts + 1 for job in jobs}
+        self.seconds = {job.name: durations.get(job.whole, job.guess_s) / job.parts + 1 for job in jobs}
         # The longest chains start first, so that the last jobs to start are short.
         self.jobs = sorted(jobs, key=lambda job: -self._critical_path(job, jobs))
         self.all = list(self.jobs)
         self.started: dict[str, float] = {}  # values of time.monotonic()
         self.took: dict[str, float] = {}
         self.broken = broken
+        self.save = save
+        self.interrupted = False
         self.total = Tally()
         self.running = 0  # jobs that are not CPU-bound
         self.waiting_at_once = WAITING_AT_ONCE if parallel else 1
@@ -78,16 +102,20 @@ class Schedule:
         workers = [threading.Thread(target=self._work, args=(cpu_bound,))
                    for cpu_bound, count in ((True, CPUS), (False, self.waiting_at_once))
                    for _ in range(count)]
-        for worker in workers:
-            worker.start()
-        for worker in workers:
-            worker.join()
+        try:
+            for worker in workers:
+                worker.start()
+            for worker in workers:
+                worker.join()
+        except KeyboardInterrupt:  # The running jobs get the signal too, and what they then report is no result.
+            self.interrupted = True
+            raise
         return self.total
 
     def _next(self, cpu_bound: bool) -> Job | None:
         """Waits until a job of this pool can start. Returns None if none is left."""
         with self.changed:
-            while any(job.cpu_bound == cpu_bound for job in self.jobs):
+            while not self.interrupted and any(job.cpu_bound == cpu_bound for job in self.jobs):
                 if cpu_bound or self.running <= CPUS or stalls.worst_since(time.monotonic() - RECENT_S) < LATE_S:
                     for job in self.jobs:
                         if job.cpu_bound == cpu_bound and all(name in self.took or name not in self.seconds
@@ -102,9 +130,15 @@ class Schedule:
     def _work(self, cpu_bound: bool) -> None:
         while job := self._next(cpu_bound):
             tally = self._run(job)
+            if self.interrupted:
+                return
             with self.changed:
                 self.running -= not cpu_bound
                 self.took[job.name] = time.monotonic() - self.started[job.name]
+                try:
+                    self.save(job, tally, self.took[job.name])
+                except Exception as error:
+                    tally.add(failure_of_runner(f"saving the result of {job.name}", error))
                 self.total.add(tally)
                 self._show(job, tally)
                 self.changed.notify_all()
@@ -114,8 +148,8 @@ class Schedule:
         broken = [name for name in job.after if name in self.broken]
         try:
             tally = Tally(skips=[(job.name, f"{broken[0]} failed")]) if broken else job.run()
-        except Exception as error:  # It would end only this thread, and the run could pass without the job.
-            tally = Tally().fail(job.name, "", traceback.format_exc(), f"{type(error).__name__}: {error}", shlex.join(sys.argv))
+        except Exception as error:
+            tally = failure_of_runner(job.name, error)
         if broken or tally.failures:
             self.broken.add(job.name)
         return tally
@@ -135,12 +169,3 @@ class Schedule:
             f"about {self.seconds_left(time.monotonic()) / 60:.1f} min left")
         for failure in tally.failures:
             log(f"    FAILED {failure.name}  {' '.join(failure.reason.split())[:reasons.WIDTH_MAX]}")
-
-    def record(self) -> None:
-        """Saves the durations of this run, which decide the order and the sharding of later runs."""
-        kept = known_durations()
-        for whole, parts in itertools.groupby(sorted(self.all, key=lambda job: job.whole), key=lambda job: job.whole):
-            kept[whole] = round(sum(self.took[job.name] for job in parts))
-        with open(DURATIONS, "w", encoding="utf-8") as file:
-            json.dump(dict(sorted(kept.items())), file, indent=1)
-            file.write("\n")

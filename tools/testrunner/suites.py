@@ -1,4 +1,4 @@
-"""Turns the pytest files into jobs: one per file, or one per shard of a long file.
+"""Turns the pytest files into jobs: one for a file's ordinary tests and one for its slow tests, each sharded if it is long.
 
 A file's directory decides which make target runs it, and whether it also runs under the sanitizers. Its `pytestmark`
 has the exceptions, which pytest.ini lists. Each job has its own network namespace, so parallel tests can use the same
@@ -14,12 +14,13 @@ import re
 import shutil
 import sys
 import xml.etree.ElementTree
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from testrunner import reaper, reasons
-from testrunner.schedule import Job, known_durations
+from testrunner import reaper, reasons, source
+from testrunner.schedule import DEFAULT_S, Job, known_durations
 from testrunner.tally import ALL, ROOT, Failure, Tally, log, run
 from testrunner.unit import SANITIZED, SANITIZERS
 
@@ -27,11 +28,13 @@ PYTEST = (sys.executable, "-m", "pytest")
 RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 45 * 60  # Under the sanitizers, a file of simulations shares the CPU with other jobs for most of the run.
 PART_S = 75  # A file that takes longer is split into shards of about this length.
+TEST_GUESS_S, SLOW_TEST_GUESS_S = 10, 45  # for each test function of a file without a recorded duration
 # The stage of each directory under tests/ that is not part of `make test`.
 STAGE_OF_DIRECTORY = {"lint": "lint", "machines": "machines", "manifests": "packaging", "packaging": "packaging",
                       "tools": "packaging"}
 # These directories hardly run the agent, or compare its timings with Serf's, which sanitizers would skew.
 UNSANITIZED_DIRECTORIES = ("lint", "machines", "manifests", "packaging", "situations")
+STRICTER_IN_TEST_ALL = ("situations",)  # These read TEST_ALL, so a result without it does not count there.
 
 
 def files(tree: str = ROOT) -> list[str]:
@@ -39,19 +42,19 @@ def files(tree: str = ROOT) -> list[str]:
 
 
 @functools.cache
-def markers(path: str) -> dict[str, str]:
+def markers(path: str, tree: str = ROOT) -> dict[str, str]:
     """Returns the markers in a file's `pytestmark`, each with its first argument. The file is parsed, not imported."""
     try:
-        module = ast.parse(Path(ROOT, path).read_bytes())
-    except (FileNotFoundError, SyntaxError):  # A released file may be gone, and pytest explains a syntax error.
+        module = ast.parse(Path(tree, path).read_bytes())
+    except (FileNotFoundError, SyntaxError):  # pytest explains these.
         return {}
     written = " ".join(ast.unparse(statement.value) for statement in module.body
                        if isinstance(statement, ast.Assign) and ast.unparse(statement.targets[0]) == "pytestmark")
     return dict(re.findall(r"pytest\.mark\.(\w+)(?:\('(\w+)'\))?", written))
 
 
-def artifact(path: str) -> str | None:
-    return markers(path).get("artifact")
+def artifact(path: str, tree: str = ROOT) -> str | None:
+    return markers(path, tree).get("artifact")
 
 
 def stage(path: str) -> str:
@@ -62,23 +65,88 @@ def is_sanitized(path: str) -> bool:
     return Path(path).parent.name not in UNSANITIZED_DIRECTORIES and "unsanitized" not in markers(path)
 
 
-def jobs(paths: Sequence[str], build: str = "build", tree: str = ROOT, slow: bool = ALL) -> Iterator[Job]:
-    durations = known_durations()
-    for path in paths:
-        if not slow and tree == ROOT and "slow" in markers(path):
-            continue  # It would run no test, and --record would save that as its duration.
-        whole = "unsharded" in markers(path) or slow and "unsharded_in_test_all" in markers(path)
-        parts = 1 if whole else max(1, round(durations.get(path, 0) / PART_S))
+def needs_packages(path: str, tree: str = ROOT) -> bool:
+    return artifact(path, tree) == "packages" or stage(path) == "machines"
+
+
+@dataclass(frozen=True)
+class Selection:
+    """Tests of one file in `tree`, to run with the program in the directory `build`."""
+    path: str
+    build: str = "build"
+    tree: str = ROOT
+    marked: str = ""  # an expression for pytest's -m
+    tests: tuple[str, ...] = ()  # PATH::TEST; the default is all
+    label: str = ""  # follows the path in the name of the job
+    origin: str = ""  # ends that name, and says which tree it is
+
+    def name(self, shard: str = "") -> str:
+        build = "" if self.build == "build" else f"in {self.build}"
+        return " ".join(filter(None, [self.path, shard, self.label, build, self.origin]))
+
+
+def text_of(path: Path) -> str:
+    return path.read_text("utf-8", "replace") if path.exists() else ""
+
+
+def split(file: Selection, slow: bool) -> list[Selection]:
+    """Separates the slow tests from the others. Where it sees none, it selects everything, so it can miss no test."""
+    marks, path = markers(file.path, file.tree), Path(file.tree, file.path)
+    ordinary = replace(file, marked="not slow")
+    if not slow:
+        return [] if "slow" in marks else [ordinary]
+    if "slow" in marks or "mark.slow" not in text_of(path) + text_of(path.with_name("conftest.py")):
+        return [file]
+    if marks.keys() & {"unsharded", "unsharded_in_test_all"}:
+        return [replace(file, label="(with slow tests)")]
+    return [ordinary, replace(file, marked="slow", label="(slow tests)")]
+
+
+def expected_seconds(selection: Selection) -> float:
+    """Returns the recorded duration, or that of the same tests with another build, or else a guess from their number."""
+    durations = known_durations(os.path.join(selection.tree, source.DURATIONS)) | known_durations()
+    plain = replace(selection, build="build", origin="")
+    for name in (selection.name(), plain.name(), *([] if selection.marked == "slow" else [selection.path])):
+        if name in durations:
+            return durations[name]
+    text = text_of(Path(selection.tree, selection.path))
+    if selection.marked == "slow":
+        return max(DEFAULT_S, text.count("mark.slow") * SLOW_TEST_GUESS_S)
+    each = SLOW_TEST_GUESS_S if "slow" in markers(selection.path, selection.tree) else TEST_GUESS_S
+    return max(DEFAULT_S, text.count("\ndef test_") * each)
+
+
+def is_indivisible(selection: Selection) -> bool:
+    return "unsharded_in_test_all" in markers(selection.path, selection.tree) and not selection.marked
+
+
+def jobs(paths: Sequence[str], build: str = "build", slow: bool = ALL) -> list[Job]:
+    return [one for path in paths for one in jobs_of_file(Selection(path, build), slow)]
+
+
+def jobs_of_file(file: Selection, slow: bool) -> Iterator[Job]:
+    for selection in split(file, slow):
+        whole = "unsharded" in markers(file.path, file.tree) or is_indivisible(selection)
+        parts = 1 if whole else max(1, round(expected_seconds(selection) / PART_S))
         for part in range(1, parts + 1):
-            yield job(path, build, part, parts, tests=[path] if slow else [], tree=tree)
+            yield job(selection, part, parts)
 
 
-def job(path: str, build: str, part: int = 1, parts: int = 1, tests: Sequence[str] = (), tree: str = ROOT) -> Job:
-    """Returns the job for a test file in `tree`, or for one shard of it. Without `tests` (PATH or PATH::TEST), it runs
-    those that are not marked `slow`."""
+def job_of_tests(file: Selection, tests: Sequence[str]) -> Job:
+    """Returns the job for the tests that are given as PATH or PATH::TEST."""
+    return job(replace(file, tests=tuple(tests), label=f"[{', '.join(test.partition('::')[2] or 'all' for test in tests)}]"))
+
+
+def job(selection: Selection, part: int = 1, parts: int = 1) -> Job:
+    path, tree = selection.path, selection.tree
     shard = f"{part}/{parts}" if parts > 1 else ""
-    return Job(f"{path} {shard}".rstrip(), partial(run_file, path, build, shard, tests, tree),
-               after=(build, artifact(path) or build), parts=parts)
+    runner = partial(run_file, selection, shard)
+    needed = "packages" if needs_packages(path, tree) else artifact(path, tree)
+    fingerprint = source.of_file(Path(tree, path))
+    is_stricter = ALL and Path(path).parent.name in STRICTER_IN_TEST_ALL
+    return Job(selection.name(shard), runner, after=(selection.build, needed or selection.build), parts=parts,
+               guess_s=expected_seconds(selection), suite=replace(selection, label="(stricter)" if is_stricter else "").name(),
+               run_without=None if is_indivisible(selection) else runner, fingerprint=lambda: fingerprint)
 
 
 @functools.cache
@@ -95,20 +163,22 @@ def own_network() -> tuple[list[str], str]:
     return [], result.stdout.strip()
 
 
-def run_file(path: str, build: str, shard: str, tests: Sequence[str], tree: str) -> Tally:
-    stem = os.path.join(RESULTS, f"{os.path.basename(tree)}-{build}-{path}-{shard}".replace("/", "-"))
+def run_file(selection: Selection, shard: str, passed: Collection[str] = ()) -> Tally:
+    path, build = selection.path, selection.build
+    stem = os.path.join(RESULTS, f"{build}-{path}-{source.digest(selection.name(shard))}".replace("/", "-"))
     for old in glob.glob(f"{glob.escape(stem)}.*"):
         os.unlink(old)
     os.makedirs(RESULTS, exist_ok=True)
+    Path(f"{stem}.passed").write_text(json.dumps(list(passed)), "ascii")
     environment = {"CSERF_BINARY": os.path.join(ROOT, build, "serf"), "PYTHONPATH": os.path.join(ROOT, "tools"),
                    "CSERF_CLIENT": os.path.join(ROOT, "build", "serf"), "PYTHONDONTWRITEBYTECODE": "1", "SHARD": shard,
-                   "TEST_STARTS": f"{stem}.starts",
+                   "TEST_STARTS": f"{stem}.starts", "TEST_PASSED": f"{stem}.passed", "TEST_OUTCOMES": f"{stem}.outcomes",
                    "SERF_BINARY": os.environ.get("SERF_BINARY", os.path.join(ROOT, "build", "hashicorp", "serf"))}
     if build == SANITIZED:
         environment.update({name: f"{options}:log_path={stem}" for name, options in SANITIZERS.items()})
     command = [*own_network()[0], *PYTEST, "-q", "-p", "no:cacheprovider", "-p", "testrunner.plugin",
-               "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", *(tests or ["-m", "not slow", path])]
-    result = run([*reaper.launcher(FILE_TIMEOUT_S), *command], environment, directory=tree)
+               "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", "-m", selection.marked, *(selection.tests or [path])]
+    result = run([*reaper.launcher(FILE_TIMEOUT_S), *command], environment, directory=selection.tree)
     output, status = result.stdout, str(result.returncode)
     if result.returncode == reaper.TIMED_OUT:
         status = f"a timeout after {FILE_TIMEOUT_S // 60} minutes"
@@ -116,9 +186,13 @@ def run_file(path: str, build: str, shard: str, tests: Sequence[str], tree: str)
     rerun = f"pytest {build} {path}"
     if os.path.exists(f"{stem}.xml"):
         read_junit(f"{stem}.xml", path, rerun, tally, output)
-    if status not in ("0", "1", "5") or status == "1" and not tally.failures:
+    if os.path.exists(f"{stem}.outcomes"):
+        tally.tests, tally.left_out = json.loads(Path(f"{stem}.outcomes").read_bytes())
+    if tally.tests is None or status not in ("0", "1", "5") or status == "1" and not tally.failures:
+        tally.tests = None
         tally.fail(f"{path}: pytest exited with {status}{during(stem, math.inf)}", rerun, output)
     for report in sorted(glob.glob(f"{glob.escape(stem)}.[0-9]*")):
+        tally.tests = None
         with open(report, encoding="utf-8", errors="replace") as file:
             tally.fail(f"{path}: sanitizer report{during(stem, os.path.getmtime(report))}", rerun, file.read())
     return tally

@@ -38,6 +38,10 @@ class Tally:
     retried: list[Failure] = field(default_factory=list)  # failures during a stall, after which the test ran again
     slow_waits: list[str] = field(default_factory=list)  # waits that used over a third of their timeout
     tables: list[str] = field(default_factory=list)  # Markdown tables that tests have reported
+    # These describe a single job that can leave out tests, and add() ignores them. A key is the name of a test, a tab,
+    # and a digest of its code.
+    tests: dict[str, bool] | None = None  # whether each test that ran has passed; None after a failure outside the tests
+    left_out: int = 0
 
     def add(self, other: "Tally") -> None:
         self.passed += other.passed

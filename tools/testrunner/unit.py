@@ -1,14 +1,17 @@
 """Builds with Meson, runs the unit test programs, and counts the tests inside them."""
 
 import dataclasses
+import functools
+import glob
 import json
 import os
 import re
 import shutil
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from pathlib import Path
 
-from testrunner import reaper, reasons, stalls
+from testrunner import reaper, reasons, source, stalls
 from testrunner.tally import CPUS, ROOT, Failure, Tally, log, run
 
 MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
@@ -36,7 +39,7 @@ def build(directory: str, *targets: str) -> Tally:
         result = run([MESON, "setup", directory, *OPTIONS[directory]])
         if result.returncode != 0:
             return Tally().fail(f"{directory}: the configuration", rerun, result.stdout)
-    result = run(["ninja", "-C", directory, *targets])
+    result = run([*reaper.launcher(), "ninja", "-C", directory, *targets])
     for warning in re.findall(r"(?m)^.*: warning: .*$", result.stdout):
         log(warning)
     return Tally() if result.returncode == 0 else Tally().fail(f"{directory}: the build", rerun, result.stdout)
@@ -61,7 +64,36 @@ def unit_tests(directory: str, only: Sequence[str] = (), wrapper: Sequence[str] 
     total = Tally(retried=retried)
     for tally in tallies.values():
         total.add(tally)
+    failed = {key_of(name) for name, tally in tallies.items() if tally.failures}
+    skipped = {key_of(name) for name, tally in tallies.items() if tally.skips}
+    total.tests = {key: key not in failed for key in map(key_of, tallies) if key in failed or key not in skipped}
     return total
+
+
+@functools.cache
+def test_sources() -> dict[str, str]:
+    """Returns {path: digest} for the sources of the test programs, as they were at the first call."""
+    paths = glob.glob("tests/**/test_*.c", root_dir=ROOT, recursive=True)
+    return {path: source.of_file(Path(ROOT, path)) for path in sorted(paths)}
+
+
+def key_of(program: str) -> str:
+    """Returns a key for Tally.tests, from the program's name with or without Meson's prefix. It changes with its source."""
+    name = re.split("[ :]", program)[-1]
+    return "\t".join([name, *(digest for path, digest in test_sources().items() if path.endswith(f"/{name}.c"))])
+
+
+def build_and_test(directory: str, only: Sequence[str], passed: Collection[str] = ()) -> Tally:
+    """Like unit_tests(), but builds the programs first, and leaves out those whose keys are in `passed`."""
+    if not only and (built := build(directory)).failures:  # Meson builds the programs that are named.
+        return built
+    if not passed:
+        return unit_tests(directory, only)
+    names = only or [test["name"] for test in json.loads(Path(ROOT, directory, "meson-info/intro-tests.json").read_bytes())]
+    due = [name for name in names if key_of(name) not in passed]
+    tally = unit_tests(directory, due) if due else Tally(tests={})
+    tally.left_out = len(names) - len(due)
+    return tally
 
 
 def run_programs(directory: str, only: Sequence[str], wrapper: Sequence[str]) -> tuple[list[dict[str, str]], str]:
