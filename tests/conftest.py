@@ -3,13 +3,18 @@
 A directory's own conftest.py may override a fixture such as `cluster`."""
 
 import os
+from pathlib import Path
 
 import pytest
 
-import namespace
-import search_path
-import waits
-from agents import OURS, SERF, Cluster
+# pytest shows the values in a failed assertion only for test files, and for modules that are named before their import.
+pytest.register_assert_rewrite("testcluster", *(path.stem for path in Path(__file__).parent.glob("*/*.py")
+                                                if not path.name.startswith(("test_", "conftest"))))
+
+import namespace  # noqa: E402
+import search_path  # noqa: E402
+import waits  # noqa: E402
+from agents import OURS, SERF, Cluster  # noqa: E402
 
 search_path.add_sbin()
 waits.time_subprocesses()

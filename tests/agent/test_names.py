@@ -163,7 +163,7 @@ def test_an_interface_with_nothing_but_link_local_addresses_is_refused():
     add = ["ip", "link", "add", "near0", "type", "veth", "peer", "name", "near1"]
     if subprocess.run(add, check=False).returncode:
         pytest.skip("no interface can be made here")
-    subprocess.run("ip address add fe80::7/64 dev near0 nodad; ip link set near0 up", shell=True,
+    subprocess.run("ip address add fe80::7/64 dev near0 nodad && ip link set near0 up", shell=True,
                    check=True)
     done = run(OURS, "agent", "-node=x", "-iface=near0")
     subprocess.run(["ip", "link", "del", "near0"], check=True)
@@ -176,7 +176,7 @@ def test_an_address_with_an_alias_label_belongs_to_its_interface():
     add = ["ip", "link", "add", "wire0", "type", "veth", "peer", "name", "wire1"]
     if subprocess.run(add, check=False).returncode:
         pytest.skip("no interface can be made here")
-    subprocess.run("ip address add 10.9.0.1/24 dev wire0; ip address add 10.9.0.2/24 dev wire0 label wire0:1",
+    subprocess.run("ip address add 10.9.0.1/24 dev wire0 && ip address add 10.9.0.2/24 dev wire0 label wire0:1",
                    shell=True, check=True)
     good = [run(OURS, "agent", "-node=x", "-check-config", *flags)
             for flags in (["-iface=wire0", "-bind=10.9.0.2"], ["-iface=wire0:1"])]

@@ -21,7 +21,8 @@ GRACE_SECONDS = 30
 def run_printed(agent, word):
     """Runs the page's command that contains `word`, on this agent instead of through sudo or kubectl."""
     command, = (line for line in re.findall(r"(?m)^\$ (.*)", PAGE) if word in line)
-    subprocess.run(re.sub(r"sudo |kubectl exec \S+ -- ", "", command), shell=True, check=True, timeout=TIMEOUT_S,
+    script = re.sub(r"sudo |kubectl exec \S+ -- ", "", command)
+    subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], check=True, timeout=TIMEOUT_S,
                    env=environment(SERF_RPC_ADDR=agent.rpc_address, PATH=f"{Path(OURS.path).parent}:/usr/bin:/bin"))
 
 

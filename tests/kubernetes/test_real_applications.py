@@ -168,7 +168,7 @@ def webapp_from_the_manual(directory, name, *others, **more):
 def ask_agent(namespace, pod, *paths):
     """Returns the HTTP API's responses."""
     script = 'for path; do wget -qO- --header "Authorization: Bearer none" "http://127.0.0.1:7373/v1/$path"; echo; done'
-    text = namespace.must("exec", pod, "--container=serf", "--", "sh", "-c", script, "sh", *paths)
+    text = namespace.must("exec", pod, "--container=serf", "--", "sh", "-ec", script, "sh", *paths)
     return [json.loads(line) for line in text.splitlines() if line]
 
 

@@ -227,7 +227,7 @@ def test_the_upgrade_steps_leave_no_process_with_the_old_binary(site):
 
 def test_the_key_rotation_of_the_manual_keeps_the_keys_out_of_the_journal(site):
     shell, *commands = (line[2:] for line in code_block("encryption.md", "keys -install").splitlines())
-    site.lb.must("\n".join([f"{shell} <<'EOF'", "set -e", *commands, "EOF"]))
+    site.lb.must("\n".join([f"{shell} <<'EOF'", "set -eo pipefail", *commands, "EOF"]))
     key, = re.findall(r"(\S+) +\[3/3\]", site.lb.must("sudo serf keys -list"))
     assert key != site.key
     for machine in site.machines:

@@ -20,7 +20,7 @@ BRIDGE = "machines"
 USER = "admin"
 TIMEOUT_S = 300
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-STRICT = """set -Eeo pipefail; shopt -s inherit_errexit; trap 'echo "status ${PIPESTATUS[*]} from: $BASH_COMMAND" >&2' ERR; """
+STRICT = """set -eo pipefail; shopt -s inherit_errexit; trap 'echo "status ${PIPESTATUS[*]} from: $BASH_COMMAND" >&2' ERR; """
 
 
 def must(*words):

@@ -3,6 +3,8 @@
 
 #include "haproxy_answers.h"
 
+#include <stdlib.h>
+
 #define HEADER                                                                                     \
     "# "                                                                                           \
     "pxname,last_chk,type,bck,addr,status,check_status,check_duration,econ,wretr,wredis,hrsp_2xx,"
@@ -46,12 +48,14 @@ TEST(a_slow_server_is_down_if_most_connections_fail)
 
 TEST(a_certificates_dates_are_in_utc)
 {
+    setenv("TZ", "XYZ-9", 1);
     struct span answer = span_text("Status: Used\nnotAfter: Jan  2 00:00:05 1970 GMT\n");
     int64_t seconds = 0;
     assert_true(haproxy_time(haproxy_field(answer, "notAfter"), &seconds));
     assert_int_equal(seconds, 86405);
     assert_false(haproxy_time(haproxy_field(answer, "notBefore"), &seconds));
     assert_false(haproxy_time(haproxy_field(answer, "Status"), &seconds));
+    unsetenv("TZ");
 }
 
 static bool relay_is_unreachable(const char *rows)
