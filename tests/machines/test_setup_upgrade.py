@@ -9,6 +9,7 @@ import pytest
 from agents import REPOSITORY
 from machine import USER, booted
 from manual import code_block
+from previous import previous_package
 from walkthrough import ADDRESSES, Site, no_request_fails, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
@@ -29,11 +30,11 @@ def deploy(site, command, version):
 
 
 def test_copied_recipes_survive_the_upgrade_and_can_be_replaced_and_restored(tmp_path_factory, private_network):
-    old_package = next(REPOSITORY.glob("build/released-packages/cserf_*.deb"), None)
+    old_package = previous_package()
     old_page = subprocess.run(["git", "show", "a4d1bbc:docs/production.md"], cwd=REPOSITORY, capture_output=True, text=True,
                               check=False).stdout
-    if not old_package or not old_page:
-        pytest.skip("the packages of the last release are missing: tools/build-released packages")
+    if not old_page:
+        pytest.skip("this clone does not have the whole history")
     with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
         site = Site(machines)
         for machine in machines:

@@ -9,7 +9,7 @@ import pytest
 from agents import REPOSITORY
 from machine import SERVER_TAR, USER, booted
 from manual import code_block
-from previous import COMMIT
+from previous import COMMIT, previous_package
 from walkthrough import ADDRESSES, Site, no_request_fails, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
@@ -28,11 +28,11 @@ def deploy(site, version):
 
 
 def test_no_request_fails_through_an_upgrade_and_a_rollback(tmp_path_factory, private_network):
-    old_package = next(REPOSITORY.glob("build/released-packages/cserf_*.deb"), None)
+    old_package = previous_package()
     old_page = subprocess.run(["git", "show", f"{COMMIT}:docs/production.md"], cwd=REPOSITORY, capture_output=True, text=True,
                               check=False).stdout
-    if not old_package or not old_page:
-        pytest.skip("the packages of the last release are missing: tools/build-released packages")
+    if not old_page:
+        pytest.skip("this clone does not have the whole history")
     with booted(ADDRESSES, tmp_path_factory.mktemp("machines"), SERVER_TAR) as machines:
         site = Site(machines)
         for machine in machines:

@@ -4,7 +4,6 @@ tools/debian-root prepares the chroot, so these tests need no network."""
 
 import base64
 import contextlib
-import glob
 import json
 import os
 import re
@@ -21,13 +20,13 @@ from agents import wait_until
 from debian_packages import package, packages
 from namespace import can_switch_user
 from page_links import broken_links, links
+from previous import previous_package
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded]
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 TAR = os.path.join(ROOT, "build", "debian-root.tar")
 DEBIAN_SERF = os.path.join(ROOT, "build", "debian-serf.deb")
-RELEASED = os.path.join(ROOT, "build", "released-packages")
 UNIT = "lib/systemd/system/serf.service"
 WANTS = "etc/systemd/system/multi-user.target.wants/serf.service"
 DROP_IN = "etc/systemd/system/serf.service.d/as-before.conf"
@@ -39,10 +38,7 @@ NOT_OURS = re.compile(r"(dev|proc|sys|tmp|run)(/|$)|var/(lib/dpkg|log|cache)/|"
 
 
 def released_packages():
-    found = sorted(glob.glob(f"{RELEASED}/*.deb"))
-    if not found:
-        pytest.skip("the packages of the last release are missing: tools/build-released packages")
-    return found
+    return sorted(map(str, previous_package().parent.glob("*.deb")))
 
 
 def output(*words):

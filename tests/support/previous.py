@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from agents import REPOSITORY, Program
+from debian_packages import package
 from testrunner.artifacts import UNAVAILABLE
 from testrunner.released import accepted
 
@@ -29,6 +30,7 @@ def previous_release(commit=COMMIT):
 
 
 def previous_package(commit=COMMIT):
-    """Returns the path of the Debian package `cserf`."""
+    """Returns the path of the Debian package `cserf`. The library's packages are next to it."""
+    package("cserf")  # skips the test on a machine that has built no packages
     _build("packages", commit)
     return next(REPOSITORY.glob(f"build/released-packages-{commit[:7]}/cserf_*.deb"))

@@ -11,7 +11,7 @@ import pytest
 import http_api
 from agents import REPOSITORY
 from manifests import unpack
-from testrunner import released
+from testrunner import released, suites
 
 pytestmark = pytest.mark.unsanitized  # it runs no agent
 
@@ -92,6 +92,37 @@ def test_every_released_file_that_is_named_exists():
         pytest.skip("this clone does not have the last release")
     patterns = (*released.NOT_OF_THE_PROGRAM, *released.OF_THE_MANIFESTS)
     assert [pattern for pattern in patterns if not fnmatch.filter(listed, pattern)] == []
+
+
+@pytest.fixture(scope="module")
+def released_jobs(tmp_path_factory):
+    """Returns the jobs of the release check and their tree, which is unpacked outside this checkout."""
+    root, commit = tmp_path_factory.mktemp("root"), released.accepted()[0]
+    for name in ("docs", "kubernetes", "meson.build", "packaging"):
+        (root / name).symlink_to(REPOSITORY / name)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(released, "ROOT", str(root))
+        patch.setattr(released, "ALL", False)
+        jobs = list(released.jobs())
+    if len(jobs) == 1:
+        pytest.skip("this clone does not have the last release")
+    return jobs, root / f"build/released-{commit[:7]}"
+
+
+def test_the_release_check_gives_the_current_package_to_every_released_test_that_installs_one(released_jobs):
+    jobs, tree = released_jobs
+    booting = {path for path in suites.files(tree) if "\nfrom machine import " in (tree / path).read_text()}
+    assert {job.name.split()[0] for job in jobs if "packages" in job.after} >= {released.PACKAGE_TESTS, *booting}
+    assert len(booting) > 10 and (tree / "dist").readlink() == tree.parents[1] / "dist"
+    assert len({job.name for job in jobs}) == len(jobs)
+    assert "test_a_purge" in (tests := " ".join(released.installing_tests(tree))) and "make_install" not in tests
+
+
+def test_released_tests_keep_the_earlier_release_that_they_were_written_for(released_jobs):
+    jobs, tree = released_jobs
+    assert {released.EARLIER_PROGRAM, released.EARLIER_PACKAGES} <= {job.name for job in jobs}
+    assert released.predecessor(tree) != released.accepted()[0]
+    assert f"COMMIT = '{released.predecessor(tree)}'" in (tree / "tests/support/previous.py").read_text()
 
 
 def test_the_released_tests_of_alerts_and_charts_get_the_current_files(tmp_path, monkeypatch):

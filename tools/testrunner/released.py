@@ -26,11 +26,13 @@ from testrunner.tally import ALL, ROOT, Tally, run
 ACCEPTED = os.path.join(ROOT, "tests", "accepted_differences.txt")
 # These files test that release's source tree, developer tools or artifacts, and not the program.
 NOT_OF_THE_PROGRAM = ("tests/lint/*", *(f"*/test_{name}.py" for name in """
-    alerts base_and_chart chart* compose dependencies dist dockerfile image* install* manifests mechanisms mutate
-    other_systems protocol_pages publishing real_* release release_arm* release_check release_files release_power_cut
-    released_library run_tests* scenarios simulator upgrades walkthrough written_settings""".split()))
+    accepted_differences alerts base_and_chart build_flags chart* compose dependencies dist dockerfile image*
+    install* manifests mechanisms mutate other_systems protocol_pages publishing real_* release release_arm*
+    release_check release_files released_library run_fuzzers run_tests* scenarios simulator
+    tarball_script upgrades walkthrough written_settings""".split()))
 # In this file, only the tests with this fixture install a package. The others compare it with the source, or run make.
 PACKAGE_TESTS, INSTALLING_FIXTURE = "tests/packaging/test_packages.py", "debian"
+EARLIER_PROGRAM = "program of the release before the last"
 EARLIER_PACKAGES = "packages of the release before the last"
 MANIFESTS = ("kubernetes", "packaging/serf.rules.yml")
 OF_THE_MANIFESTS = tuple(f"*/test_{name}.py" for name in """
@@ -198,9 +200,11 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     files += [suites.Selection(path, tree=manifests_tree, origin="of the last release, on the current manifests")
               for path in paths if matches(path, OF_THE_MANIFESTS)]
     found = [job for file in files for job in jobs_of_file(file, only, dict(differences))]
-    if any(EARLIER_PACKAGES in job.after for job in found):
-        yield Job(EARLIER_PACKAGES, partial(artifacts.then, Tally(), "released", "tools/build-released", "packages",
-                                            predecessor(program_tree)), cpu_bound=True)
+    for name, what, needs, after in ((EARLIER_PACKAGES, "packages", ("dh",), ()),
+                                     (EARLIER_PROGRAM, "program", (), (EARLIER_PACKAGES,))):
+        if any(name in job.after for job in found):
+            command = ["tools/build-released", what, predecessor(program_tree)]
+            yield Job(name, partial(artifacts.make, "released", command, needs), cpu_bound=True, after=after)
     yield from found
 
 
@@ -212,10 +216,12 @@ def jobs_of_file(file: suites.Selection, only: Sequence[str], reasons: dict[str,
     else:
         chosen = [test for test in only if test.partition("::")[0] == file.path]
         found = [suites.job_of_tests(file, chosen)] if chosen else []
+    text = suites.text_of(Path(file.tree, file.path))
+    earlier = [name for name, pattern in ((EARLIER_PACKAGES, "released-packages|previous_package"),
+                                          (EARLIER_PROGRAM, "previous_release")) if re.search(pattern, text)]
     for job in found:
         runner = partial(without_accepted, job.run_without or job.run, reasons)
-        yield dataclasses.replace(job, run=runner, run_without=runner if job.run_without else None,
-                                  after=(*job.after, EARLIER_PACKAGES) if installs else job.after)
+        yield dataclasses.replace(job, run=runner, run_without=runner if job.run_without else None, after=(*job.after, *earlier))
 
 
 def without_accepted(run_job: Callable[..., Tally], reasons: dict[str, str], *arguments: object) -> Tally:

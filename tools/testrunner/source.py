@@ -18,20 +18,20 @@ def digest(value: object) -> str:
 
 
 @functools.cache
-def _content(path: Path, *_cache_key: int) -> str:
-    return hashlib.sha256(path.read_bytes()).hexdigest()
+def _content(path: Path | str, mode: int, *_cache_key: int) -> str:
+    return digest((mode, hashlib.sha256(Path(path).read_bytes()).digest()))
 
 
-def of_file(path: Path) -> str:
+def of_file(path: Path | str) -> str:
     try:
-        status = path.stat()
-        return digest((status.st_mode, _content(path, status.st_ctime_ns, status.st_size)))
+        status = os.stat(path)
+        return _content(path, status.st_mode, status.st_ctime_ns, status.st_size)
     except OSError:
         return "unreadable"
 
 
 def of_files(names: Iterable[str]) -> str:
-    return digest([(name, of_file(Path(ROOT, name))) for name in sorted(names)])
+    return digest([(name, of_file(f"{ROOT}/{name}")) for name in sorted(names)])
 
 
 def _git(*arguments: str) -> str:
@@ -45,7 +45,7 @@ def current(without: str = "") -> str:
     """Returns a digest of the files that git does not ignore, except those that match `without`. Outside a clone, it returns
     the empty string, which matches no source."""
     listed = _git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")[:-1]
-    return of_files(name for name in listed if name != DURATIONS and not fnmatch.fnmatch(name, without)) if listed else ""
+    return of_files(set(listed) - {DURATIONS, *fnmatch.filter(listed, without)}) if listed else ""
 
 
 def description() -> str:
