@@ -147,10 +147,10 @@ test-all: ## also test packages, images, ARM, a real Kubernetes and the last rel
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes-tools --optional traefik
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
-	@TEST_ALL=1 $(PYTHON) tools/run-tests all
+	@TEST_ALL=1 $(PYTHON) tools/run-tests $(if $(filter-out 0,$(CONTINUE)),--continue) $(if $(filter-out 0,$(FRESH)),--fresh) all
 
 release-check: ## check versions and upgrade notes, then run the last release's tests on this build
-	@tools/install-packages $(test_packages) install-test
+	@tools/install-packages $(test_packages) install-test package machine
 	@tools/unpack-serf
 	@tools/release-check
 	@tools/install-kubernetes-tools --optional
