@@ -19,6 +19,7 @@
 #include "metric_page.h"
 #include "metrics.h"
 #include "readiness.h"
+#include "reload.h"
 #include "restart_check.h"
 #include "rpc_message.h"
 #include "script_drains.h"
@@ -32,6 +33,7 @@ struct agent {
     char **argv;
     struct agent_config config;
     struct text_list awaiting_restart; /* see struct reload_targets */
+    struct refused_reloads refused_reloads;
     struct agent_addresses addresses;
 
     /* The process. */

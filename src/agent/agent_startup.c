@@ -112,6 +112,7 @@ static void on_reload_requested(void *context)
     systemd_notify_reloading(&agent->systemd);
     reload_configuration(&(struct reload_targets){.config = &agent->config,
                                                   .awaiting_restart = &agent->awaiting_restart,
+                                                  .refused = &agent->refused_reloads,
                                                   .log = agent->log,
                                                   .handlers = agent->handlers,
                                                   .tags = &agent->tags,
@@ -288,6 +289,10 @@ static bool write_report(void *context, struct span name, uint64_t seconds, stru
     struct agent *agent = context;
     if (span_equal_text(name, "services")) {
         agent_write_services_report(agent, out);
+        return true;
+    }
+    if (span_equal_text(name, "refused-reloads")) {
+        refused_reloads_write(&agent->refused_reloads, out);
         return true;
     }
     return diagnosis_write_report(&agent->diagnosis, name, seconds, out);

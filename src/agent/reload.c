@@ -2,8 +2,11 @@
  * everything that can fail. The second commits it. */
 #include "reload.h"
 
+#include "json_writer.h"
 #include "seed_join.h"
 #include "service_checks.h"
+
+#include <stdio.h>
 
 enum { ERROR_SIZE_MAX = 8192 };
 
@@ -41,9 +44,12 @@ static bool prepare_tags(const struct reload_targets *targets, const struct agen
             error, "Failed to update tags: Tags config not allowed while using tag files");
     if (!text_map_copy(tags, &fresh->tags))
         return buffer_refuse(error, "Failed to update tags: out of memory");
-    return agent_tags_check_fit(targets->tags, targets->config->tags_file ? NULL : tags, checks,
-                                error) ||
-           buffer_introduce(error, 0, "Failed to update tags: ");
+    if (agent_tags_check_fit(targets->tags, targets->config->tags_file ? NULL : tags, checks,
+                             error))
+        return true;
+    targets->refused->count++;
+    snprintf(targets->refused->reason, sizeof targets->refused->reason, "%s", buffer_text(error));
+    return buffer_introduce(error, 0, "Failed to update tags: ");
 }
 
 static void free_unused_checks(struct checks **checks)
@@ -147,4 +153,14 @@ void reload_configuration(const struct reload_targets *targets, int argc, char *
     }
     if (loaded)
         agent_config_fini(&fresh);
+}
+
+void refused_reloads_write(const struct refused_reloads *refused, struct buffer *out)
+{
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
+    json_begin_object(&json);
+    json_field_uint(&json, "count", refused->count);
+    json_field_text(&json, "reason", refused->reason);
+    json_end_object(&json);
+    buffer_append_u8(out, '\n');
 }

@@ -7,11 +7,19 @@
 #include "event_handlers.h"
 #include "restart_check.h"
 
+/* The reloads that were refused because their tags did not fit. That depends on the running jobs and
+ * on the other members, so -check-config cannot foresee it, and `serf setup` asks the agent. */
+struct refused_reloads {
+    uint64_t count;
+    char reason[512]; /* of the last one */
+};
+
 /* Everything that a reload can change. */
 struct reload_targets {
     struct agent_config *config; /* receives the new values of the RELOAD_APPLIES keys */
     /* Receives the names of the other keys whose values differ from those in use. */
     struct text_list *awaiting_restart;
+    struct refused_reloads *refused;
     struct agent_log *log;
     struct event_handlers *handlers;
     struct agent_tags *tags;
@@ -29,6 +37,9 @@ struct reload_targets {
  * restart: an operator who sees "Reloading" would assume that they are in effect. Tags are left
  * alone if they come from a tags file. Either way, it then runs restart_check. */
 void reload_configuration(const struct reload_targets *targets, int argc, char **argv);
+
+/* Appends the report "refused-reloads". */
+void refused_reloads_write(const struct refused_reloads *refused, struct buffer *out);
 
 /* Replaces the event handlers and their limits with those of `config`. Startup uses this too. On
  * failure, nothing changes. */

@@ -1,8 +1,10 @@
 /* Declares and removes a service, and the drain at shutdown that goes with the first and last one. */
 #include "declared_service.h"
 
+#include "json_tree.h"
 #include "local_services.h"
 #include "loop.h"
+#include "readable_text.h"
 #include "release_script.h"
 #include "release_version.h"
 #include "service_instance.h"
@@ -98,14 +100,47 @@ static bool is_declared(const struct setup *setup, const char *name)
     return instance_find(setup->self, name, &(struct service){0});
 }
 
+/* Returns NULL if the agent does not answer, or is older than 0.11.0. */
+static json_t *fetch_refused_reloads(const struct setup *setup)
+{
+    const struct rpc_report request = {.name = span_text("refused-reloads")};
+    struct rpc_report_response response;
+    if (!setup->client || !client_call(setup->client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
+                                       &rpc_report_response_structure, &response, IGNORED_ERROR))
+        return NULL;
+    return json_tree_parse(response.report, NULL);
+}
+
+static json_int_t count_of(const json_t *refused)
+{
+    return json_integer_value(json_object_get(refused, "count"));
+}
+
+static bool check_not_refused(struct setup *setup, const json_t *before)
+{
+    SCOPED(json_decrefp) json_t *refused = fetch_refused_reloads(setup);
+    if (!before || count_of(refused) <= count_of(before))
+        return true;
+    buffer_append_text(setup->error, "the agent has refused the change: ");
+    buffer_append_readable(setup->error,
+                           span_text(json_string_value(json_object_get(refused, "reason"))));
+    return false;
+}
+
 /* systemctl returns once it has sent the signal, and the agent can still reject the reload. */
 static bool reload_until(struct setup *setup, const char *name, bool declared)
 {
+    SCOPED(json_decrefp) json_t *refused = fetch_refused_reloads(setup);
     if (!change_run(&setup->change, RELOAD, RELOAD))
         return false;
-    for (uint64_t deadline = loop_now() + FIRST_RESULT_NS; change_pause(deadline);)
-        if (installed_agent_refresh(setup, IGNORED_ERROR) && is_declared(setup, name) == declared)
+    for (uint64_t deadline = loop_now() + FIRST_RESULT_NS; change_pause(deadline);) {
+        if (!installed_agent_refresh(setup, IGNORED_ERROR))
+            continue;
+        if (!check_not_refused(setup, refused))
+            return false;
+        if (is_declared(setup, name) == declared)
             return true;
+    }
     return buffer_refuse(
         setup->error, "the agent has not applied the change; \"journalctl -u serf\" has its log");
 }

@@ -4,6 +4,7 @@
 #include "files.h"
 #include "json_output.h"
 #include "json_tree.h"
+#include "service_tags.h"
 
 #include <glob.h>
 #include <stdlib.h>
@@ -162,6 +163,10 @@ static bool refuse_configuration(struct setup *setup, const char *path)
             "\"%s/bin/serf agent -check-config -format=json -config-dir=" CONFIG_DIRECTORY
             "\" gave no result; make sure that serf.service runs this version of cserf",
             setup->prefix);
+    if (strstr(reason, TOO_MANY_SERVICES))
+        return buffer_refuse(setup->error,
+                             "this machine has too many services to publish them all; use another "
+                             "machine, or remove one with \"serf setup service -remove NAME\"");
     const char *input = strstr(reason, STANDARD_INPUT);
     buffer_append_text(setup->error, "the agent would reject its configuration: ");
     if (!input)
