@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 
 #include "msgpack.h"
+#include "rpc_server.h"
 
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -197,6 +198,8 @@ void agent_local_health(void *context, struct local_health *health)
         .not_joined = has_yet_to_join(agent),
         .expected_services = agent->config.expects_services ? &agent->config.expect_services : NULL,
         .expected_jobs = agent->config.expects_jobs ? &agent->config.expect_jobs : NULL,
+        .refused_tags = rpc_server_refused_tags(agent->rpc),
+        .left_out_tags = agent->tags.held_left_out,
         .misplaced_listeners = agent->listener_audit.confirmed,
         .awaiting_restart = agent->awaiting_restart,
         .releases = agent->versions.releases,

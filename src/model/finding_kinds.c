@@ -146,6 +146,12 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
     [FINDING_CERTIFICATE_EXPIRED] = {.name = "certificate-expired", .fix =
         "Renew it, and run `systemctl reload 'serf-proxy@*'` there.",
         .subject_key = "service"},
+    [FINDING_TAGS_FULL] = {.name = "tags-full", .fix =
+        "Move some services or jobs to another machine, or give them shorter names and versions.",
+        .subject_key = "job"},
+    [FINDING_TAGS_REJECTED] = {.name = "tags-rejected", .fix =
+        "Upgrade every member to cserf 0.11.0 or later, or declare fewer services on each machine.",
+        .properties = FINDING_IS_FROM_TAGS},
 };
 /* clang-format on */
 

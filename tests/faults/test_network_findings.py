@@ -15,6 +15,8 @@ import pytest
 
 import protocol
 from agents import OURS, SERF, wait_until
+from diagnosis import wait_output
+from many_sites import SITES
 
 NETWORK_KINDS = {"udp-blocked", "tcp-blocked", "mtu-black-hole", "indirect-only", "packet-loss",
                  "advertise-unreachable", "address-family", "not-listed"}
@@ -204,3 +206,11 @@ def test_peers_that_refuse_this_member(cluster, network):
         agent.join(network.gateway)
         assert wait_for(agent, "not-listed", agent).startswith("No other member lists n1")
     wait_for_none([agent])
+
+
+def test_a_program_that_refuses_a_member_with_large_tags_is_named(cluster, network):
+    agent = cluster.agent(OURS, "n1", profile="local", config={"enable_compression": False, "services": dict.fromkeys(SITES, 80)})
+    with closing(RefusingServer(network.gateway)):
+        agent.join(network.gateway)
+        status = wait_output(agent, "server cannot see the services of n1", "status")
+        assert "merge delegate" in status and "No other member lists" not in status

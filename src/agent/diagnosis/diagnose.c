@@ -13,6 +13,7 @@
 #include "proxy_findings.h"
 #include "rejection_findings.h"
 #include "service_findings.h"
+#include "tag_findings.h"
 
 void diagnose(const struct diagnose_input *input, struct findings *findings)
 {
@@ -20,6 +21,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_descriptor_limit(findings); /* first, because it causes all kinds of other problems */
     find_restart_loops(input, findings);
     find_wrong_address(input, findings);
+    find_rejected_tags(input, findings);
     find_path_problems(input, findings);
     if (keys_first)
         find_key_mismatches(input, findings);
@@ -35,6 +37,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_flapping_members(input, findings);
     find_mixed_versions(input, findings);
     find_lost_events(input, findings);
+    find_full_tags(input, findings);
     find_proxy_problems(input, findings);
     find_service_problems(input, findings);
     find_job_problems(input, findings);

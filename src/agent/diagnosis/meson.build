@@ -22,6 +22,7 @@ diagnosis_sources = files(
   'service_report.c',
   'starting_services.c',
   'tag_changes.c',
+  'tag_findings.c',
   'version_report.c',
 )
 diagnosis_includes = include_directories('.')

@@ -3,6 +3,7 @@
 
 #include "descriptor_limit.h"
 #include "name_list.h"
+#include "tag_findings.h"
 #include "swim_metrics.h"
 
 /* What one pass over the member list adds to the core's problems. */
@@ -197,7 +198,8 @@ void find_path_problems(const struct diagnose_input *input, struct findings *fin
     for (uint32_t position = 0; serf_next_member(input->serf, &position, &member);)
         survey_member(&survey, &member);
     find_mixed_families(&survey);
-    find_refusal(&survey);
+    if (!large_tags_explain_omission(input))
+        find_refusal(&survey);
     /* A bit set of enum path_fault. find_wrong_address may have reported one, with its cause. */
     uint32_t reported_locally =
         findings->counts[FINDING_ADVERTISE_UNREACHABLE] > 0 ? 1U << PATH_UNREACHABLE : 0;

@@ -14,9 +14,30 @@ static bool is_held_by_another(const struct rpc_session *session, struct span ke
     return false;
 }
 
+/* Takes ownership of `key`, which may be NULL. Several sessions can wait for the same one. */
+static void set_refused_tag(struct rpc_session *session, char *key)
+{
+    struct rpc_server *server = session->server;
+    bool changes = strcmp(text_or_empty(session->refused_tag), text_or_empty(key)) != 0;
+    free(session->refused_tag);
+    session->refused_tag = key;
+    if (!changes)
+        return;
+    text_map_fini(&server->refused_tags);
+    for (const struct rpc_session *each = server->sessions; each; each = each->next)
+        if (each->refused_tag)
+            text_map_set(&server->refused_tags, span_text(each->refused_tag), SPAN_EMPTY);
+}
+
+struct text_map rpc_server_refused_tags(const struct rpc_server *server)
+{
+    return server ? server->refused_tags : (struct text_map){0};
+}
+
 void rpc_session_release_tag(struct rpc_session *session)
 {
     const struct rpc_server_config *config = &session->server->config;
+    set_refused_tag(session, NULL);
     if (!session->held_tag)
         return;
     if (config->hold_tag)
@@ -55,5 +76,7 @@ void rpc_run_hold_tag(struct rpc_session *session, const struct rpc_request *req
         done = hold(session, tags, &error);
     else
         done = buffer_refuse(&error, "a connection can hold only one tag");
+    bool lacks_space = error.code == ERROR_TAGS_FULL && !session->held_tag;
+    set_refused_tag(session, lacks_space ? span_copy_text(tags->key) : NULL);
     rpc_respond_sent(session, request, done, NULL, &error);
 }

@@ -19,8 +19,8 @@
     "On a machine that catches up by itself, read `journalctl -u serf-catch-up@SERVICE`. "         \
     "To update the instances that missed a deploy, run: " CATCH_UP_COMMAND " SERVICE"
 #define FULL_TAGS_FIX                                                                              \
-    "A member's 512 bytes of tags have no space for all its versions and their stamps. Use "       \
-    "shorter versions, or remove other tags."
+    "A member's tags have no space for all its versions and their stamps. Use shorter versions, "  \
+    "move services to another machine, or upgrade any member that is older than cserf 0.11.0."
 
 /* Given the array "unreachable" of a report, or NULL, returns the seconds for which a member stays
  * held down. Returns 0 if it is not. */

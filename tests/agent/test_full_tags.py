@@ -1,0 +1,93 @@
+"""A machine whose tags are full, or too large for another member, says what that costs and how to fix it."""
+
+import pytest
+
+from agents import OURS, wait_until
+from diagnosis import findings, wait_output
+from many_sites import SITES, site_settings
+from previous import previous_release
+
+BEFORE_LARGE_TAGS = "48fa0e0"
+SITES_PROMISED = 30  # by docs/limits.md
+JOB = ("run", "customer-portal-queue-scheduler", "--", "sleep", "600")
+# These leave no space for a job's tag in 512 bytes.
+CROWDED = {"services": dict.fromkeys(SITES[:12], 8000), "tags": {"role": "application"}}
+
+
+def wait_kinds(agent, *kinds):
+    """Waits until the findings about tags are of these kinds, and returns them."""
+    def match():
+        found[:] = [finding for finding in findings(agent) if finding["kind"].startswith("tags-")]
+        return [finding["kind"] for finding in found] == list(kinds), found
+    found = []
+    wait_until(match, f"{agent} has the findings {kinds}")
+    return found
+
+
+def old_agent(cluster, seed):
+    old = cluster.agent(previous_release(BEFORE_LARGE_TAGS), "old-1", profile="local", config={"retry_join": [seed.address]})
+    cluster.wait_status(old.name, "alive", agents=[seed])
+    return old
+
+
+@pytest.mark.parametrize("strict", [True, False])
+def test_a_stamp_that_does_not_fit_is_a_finding_only_for_a_strict_service(cluster, tmp_path, strict):
+    settings = site_settings(tmp_path / "snapshot", [f"{site}-{region}" for site in SITES for region in ("eu", "us")])
+    for service in settings["services"].values():
+        service["strict"] = strict
+    agent = cluster.agent(OURS, "web-1", config=settings)
+    wait_output(agent, "Full tags", "status", "-all")
+    for finding in wait_kinds(agent, *["tags-full"] * strict):
+        assert "a missed deploy of the strict services" in finding["what"] and "another machine" in finding["remedy"]
+        assert agent.run("status", "-all", "-check").returncode == 1
+    agent.reload(services=dict(list(settings["services"].items())[:2 * SITES_PROMISED]))
+    wait_kinds(agent)
+
+
+def test_a_member_that_costs_a_strict_service_its_stamp_is_named(cluster, tmp_path):
+    agent = cluster.agent(OURS, "web-1", profile="local", config=site_settings(tmp_path / "snapshot", SITES[:4], proxies=False))
+    wait_kinds(agent)
+    old = old_agent(cluster, agent)
+    wait_output(old, r"(?s)web-1 are full, because old-1 .* missed deploy.*Upgrade every member", "status", "-all")
+    old.leave()
+    wait_kinds(agent)
+
+
+def test_a_job_whose_tag_is_refused_is_a_finding_until_it_fits_or_ends(cluster):
+    agent = cluster.agent(OURS, "web-1", profile="local", config=CROWDED)
+    old = old_agent(cluster, agent)
+    with agent.background(*JOB):
+        finding, = wait_kinds(agent, "tags-full")
+        assert finding["urgent"] and finding["job"] == "customer-portal-queue-scheduler" and "old-1" in finding["what"]
+        with old.background(*JOB):
+            wait_until(lambda: not wait_kinds(agent, "tags-full")[0]["urgent"], "another candidate makes it a warning")
+    wait_kinds(agent)
+    with agent.background(*JOB):
+        wait_kinds(agent, "tags-full")
+        old.leave()
+        wait_kinds(agent)
+        wait_output(agent, "customer-portal-queue-scheduler +running on web-1", "status")
+
+
+def test_a_job_that_loses_its_tag_to_an_older_member_is_a_finding(cluster):
+    agent = cluster.agent(OURS, "web-1", profile="local", config=CROWDED)
+    with agent.background(*JOB):
+        wait_output(agent, "customer-portal-queue-scheduler +running on web-1", "status")
+        old_agent(cluster, agent)
+        assert wait_kinds(agent, "tags-full")[0]["job"] == "customer-portal-queue-scheduler"
+
+
+def test_every_agent_names_the_member_that_cannot_see_a_large_one(cluster, tmp_path):
+    small = cluster.agent(OURS, "db-1", profile="local")
+    old = old_agent(cluster, small)
+    wait_kinds(small)
+    large = cluster.agent(OURS, "web-1", profile="local", join=[small], config=site_settings(tmp_path / "snapshot"))
+    for agent in (small, large):
+        finding, = wait_kinds(agent, "tags-rejected")
+        assert finding["urgent"] and finding["members"] == ["old-1"] and "Upgrade" in finding["remedy"]
+    wait_output(old, "old-1 cannot see the services of web-1", "status", "-all", "-check")
+    old.leave()
+    old.program = OURS
+    old.start()
+    cluster.wait_all_alive()
+    wait_kinds(large)
