@@ -70,9 +70,38 @@ static void note_listed_by(struct swim *swim, const struct endpoint *peer)
     publish(swim);
 }
 
+static bool needs_large_meta(const struct swim *swim)
+{
+    return meta_needs_large(identity_meta(local_identity(swim)));
+}
+
+static bool has_our_large_meta(const struct swim *swim, const struct swim_stream *stream)
+{
+    struct push_pull_reader reply;
+    struct push_node_state node;
+    if (push_pull_open(&reply, stream_reader_message(&stream->reader)))
+        while (push_pull_next(&reply, &node))
+            if (local_name_is(swim, node.name))
+                return meta_is_large(node.meta);
+    return false;
+}
+
+bool listing_check_large_meta(struct swim *swim, const struct swim_stream *stream)
+{
+    struct omitting_peer *single = &swim->listing_check.single;
+    if (!swim->config.path_checks || !needs_large_meta(swim) || has_our_large_meta(swim, stream))
+        return false;
+    note_single_omission(swim, &stream->remote);
+    single->lacks_large_meta |= endpoint_equal(&stream->remote, &single->address);
+    publish(swim);
+    return true;
+}
+
 void listing_check_on_reply(struct swim *swim, const struct swim_stream *stream, bool lists_us)
 {
     struct listing_check *check = &swim->listing_check;
+    if (lists_us && listing_check_large_meta(swim, stream))
+        return;
     if (lists_us || !swim->config.path_checks) {
         note_listed_by(swim, &stream->remote);
         return;
@@ -90,7 +119,8 @@ void listing_check_on_ping(struct swim *swim, const struct ping_message *ping)
     struct endpoint sender = {0};
     if (swim->listing_check.unpinged.since == 0 && swim->listing_check.single.since == 0)
         return;
-    endpoint_from_bytes(&sender, ping->source_address, ping->source_port);
+    if (!swim->listing_check.single.lacks_large_meta)
+        endpoint_from_bytes(&sender, ping->source_address, ping->source_port);
     note_listed_by(swim, &sender);
 }
 
@@ -115,6 +145,8 @@ void listing_check_on_tick(struct swim *swim)
         (check->single_member >= table->slot_count ||
          !member_is_live(member_at(table, check->single_member)) ||
          !member_is_at(table, check->single_member, &check->single.address)))
+        check->single = (struct omitting_peer){0};
+    if (check->single.lacks_large_meta && !needs_large_meta(swim))
         check->single = (struct omitting_peer){0};
     repeat_if_due(swim, &check->unpinged, UNPINGED_REPLIES);
     repeat_if_due(swim, &check->single, SINGLE_REPLIES);

@@ -7,7 +7,10 @@
  *
  * The first reply of a peer never lists a new member. If no ping follows, the push/pull with that
  * peer is repeated once. If other members do ping, only some peers may be refusing. That shows in a
- * later push/pull, which is then repeated twice. The results are in swim_metrics.paths. */
+ * later push/pull, which is then repeated twice. The results are in swim_metrics.paths.
+ *
+ * Such a program also rejects large metadata. If it knew the member before that, it goes on listing
+ * and pinging it with stale tags, which counts as a refusal too. */
 #ifndef SWIM_LISTING_CHECK_H
 #define SWIM_LISTING_CHECK_H
 
@@ -18,10 +21,11 @@ struct swim_stream;
 /* A peer that has our state, and should list us from now on. */
 struct omitting_peer {
     struct endpoint address;
-    uint64_t since;   /* the first reply that left us out; 0 if there is no such peer */
-    uint64_t told_at; /* the latest push/pull that counted */
-    uint32_t replies; /* that counted */
-    bool repeated;    /* the next push/pull has been started */
+    uint64_t since;        /* the first reply that left us out; 0 if there is no such peer */
+    uint64_t told_at;      /* the latest push/pull that counted */
+    uint32_t replies;      /* that counted */
+    bool repeated;         /* the next push/pull has been started */
+    bool lacks_large_meta; /* its pings prove nothing */
 };
 
 struct listing_check {
@@ -33,6 +37,10 @@ struct listing_check {
 
 /* Another member's reply to a push/pull has been merged. */
 void listing_check_on_reply(struct swim *swim, const struct swim_stream *stream, bool lists_us);
+
+/* Examines any reply that lists a peer's members. Returns true, and counts an omission, if it lacks
+ * the large metadata that the local member needs. */
+bool listing_check_large_meta(struct swim *swim, const struct swim_stream *stream);
 
 /* A ping for the local member has arrived, so its sender lists it. */
 void listing_check_on_ping(struct swim *swim, const struct ping_message *ping);

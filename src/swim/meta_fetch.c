@@ -8,6 +8,14 @@
 #include "validate.h"
 
 #include <assert.h>
+#include <stdlib.h>
+
+struct waiting_fetch {
+    struct waiting_fetch *next;
+    struct atom *wanted; /* the member's identity without metadata; reference held */
+    uint32_t incarnation;
+    struct endpoint source;
+};
 
 static void apply(struct swim *swim, const struct endpoint *from, const struct alive_message *alive)
 {
@@ -49,13 +57,59 @@ static bool reserve_fetch(struct swim *swim)
     }
     if (!oldest || count < META_FETCHES_MAX)
         return true;
-    if (is_overdue(swim, oldest)) {
-        stream_table_close(swim, oldest->id);
-        return true;
+    if (!is_overdue(swim, oldest))
+        return false;
+    stream_table_close(swim, oldest->id);
+    return true;
+}
+
+static void remove_first(struct swim *swim)
+{
+    struct waiting_fetch *first = swim->meta_fetch.waiting;
+    swim->meta_fetch.waiting = first->next;
+    intern_release(swim->core->pool, first->wanted);
+    free(first);
+}
+
+void meta_fetch_resume(struct swim *swim)
+{
+    while (swim->meta_fetch.waiting && reserve_fetch(swim)) {
+        const struct waiting_fetch *first = swim->meta_fetch.waiting;
+        struct swim_stream *stream =
+            stream_table_dial(swim, STREAM_KIND_META_FETCH, &first->source, first->wanted,
+                              swim->core->now + swim->config.tcp_timeout);
+        if (!stream)
+            return;
+        stream->fetched_incarnation = first->incarnation;
+        remove_first(swim);
     }
-    core_log_limited(swim->core, LIMITED_LIMIT, LOG_LEVEL_DEBUG,
-                     "memberlist: Not fetching tags yet: %u fetches at once are the limit", count);
-    return false;
+}
+
+void meta_fetch_fini(struct swim *swim)
+{
+    while (swim->meta_fetch.waiting)
+        remove_first(swim);
+}
+
+/* Returns the member's entry, which may be new, or NULL at the limit or if memory runs out. */
+static struct waiting_fetch *find_or_add_waiting(struct swim *swim, struct atom *wanted)
+{
+    struct waiting_fetch **link = &swim->meta_fetch.waiting;
+    uint32_t count = 0;
+    for (; *link; link = &(*link)->next, count++)
+        if ((*link)->wanted == wanted)
+            return *link;
+    if (count == META_FETCHES_WAITING_MAX) {
+        core_log_limited(
+            swim->core, LIMITED_LIMIT, LOG_LEVEL_WARN,
+            "memberlist: Not fetching the tags of '%.*s' yet: %u waiting fetches are the limit",
+            SPAN_PRINT(identity_name(identity_of(wanted))), count);
+        return NULL;
+    }
+    *link = calloc(1, sizeof **link);
+    if (*link)
+        (*link)->wanted = intern_retain(wanted);
+    return *link;
 }
 
 static void start_fetch(struct swim *swim, const struct endpoint *from,
@@ -65,17 +119,19 @@ static void start_fetch(struct swim *swim, const struct endpoint *from,
     /* Behind NAT, nothing listens at the source address of a datagram. */
     const struct endpoint *source =
         core_alive_member_at(core, from) != MEMBER_NONE ? from : subject;
-    if (is_being_fetched(swim, summary, source) || !reserve_fetch(swim))
+    if (is_being_fetched(swim, summary, source))
         return;
     struct atom *wanted = identity_intern(core->pool, summary->node, summary->address,
                                           summary->port, SPAN_EMPTY, summary->versions.data);
     if (!wanted)
         return;
-    struct swim_stream *stream = stream_table_dial(swim, STREAM_KIND_META_FETCH, source, wanted,
-                                                   core->now + swim->config.tcp_timeout);
-    if (stream)
-        stream->fetched_incarnation = summary->incarnation;
+    struct waiting_fetch *fetch = find_or_add_waiting(swim, wanted);
     intern_release(core->pool, wanted);
+    if (fetch && fetch->incarnation < summary->incarnation) {
+        fetch->incarnation = summary->incarnation;
+        fetch->source = *source;
+    }
+    meta_fetch_resume(swim);
 }
 
 /* Applies the summary if the table has its metadata. Returns whether it did. */
@@ -131,16 +187,35 @@ void meta_fetch_on_request(struct swim *swim, const struct swim_stream *stream, 
     uint32_t member = swim_find_member(swim, name);
     const struct member_record *record =
         member == MEMBER_NONE ? NULL : member_at(&swim->core->table, member);
-    bool is_listed = record && member_is_live(record) && record->incarnation > 0;
+    bool is_listed = record && record->state != NODE_DEAD && record->incarnation > 0;
     const struct push_pull_header header = {.partial = true, .nodes = is_listed};
     BUFFER(reply, PACKET_SIZE_MAX);
     message_write(&reply, MESSAGE_PUSH_PULL, &push_pull_header_structure, &header);
     if (is_listed)
-        identity_write_state(identity_of(record->identity), record->incarnation, NODE_ALIVE,
-                             &reply);
+        identity_write_state(identity_of(record->identity), record->incarnation,
+                             record->state == NODE_LEFT ? NODE_LEFT : NODE_ALIVE, &reply);
     if (!reply.failed)
         stream_send(swim, stream, buffer_span(&reply));
     stream_table_close(swim, stream->id);
+}
+
+/* A leave can overtake the fetch of the member's last change, such as its drain. */
+static void correct_left_member(struct swim *swim, const struct endpoint *from,
+                                const struct alive_message *alive)
+{
+    struct member_table *table = &swim->core->table;
+    uint32_t member = swim_find_member(swim, alive->node);
+    struct endpoint address;
+    if (member == MEMBER_NONE || member_at(table, member)->state != NODE_LEFT ||
+        member_at(table, member)->incarnation != alive->incarnation ||
+        !validate_alive(swim, from, alive, false, &address) ||
+        !member_is_at(table, member, &address))
+        return;
+    struct atom *identity =
+        identity_intern(swim->core->pool, alive->node, alive->address, alive->port, alive->meta,
+                        member_identity(table, member)->versions);
+    if (identity)
+        member_table_set_identity(table, member, identity);
 }
 
 void meta_fetch_on_reply(struct swim *swim, const struct swim_stream *stream)
@@ -149,14 +224,17 @@ void meta_fetch_on_reply(struct swim *swim, const struct swim_stream *stream)
     struct push_pull_reader reply;
     struct push_node_state node;
     if (push_pull_open(&reply, stream_reader_message(&stream->reader)) &&
-        push_pull_next(&reply, &node) && node.state == NODE_ALIVE &&
-        span_equal(node.name, stream_peer_name(stream)))
-        apply(swim, &stream->remote,
-              &(struct alive_message){.incarnation = node.incarnation,
-                                      .node = node.name,
-                                      .address = node.address,
-                                      .port = node.port,
-                                      .meta = node.meta,
-                                      .versions = node.versions});
+        push_pull_next(&reply, &node) && span_equal(node.name, stream_peer_name(stream))) {
+        const struct alive_message alive = {.incarnation = node.incarnation,
+                                            .node = node.name,
+                                            .address = node.address,
+                                            .port = node.port,
+                                            .meta = node.meta,
+                                            .versions = node.versions};
+        correct_left_member(swim, &stream->remote, &alive);
+        if (node.state == NODE_ALIVE)
+            apply(swim, &stream->remote, &alive);
+    }
     stream_table_close(swim, stream->id);
+    meta_fetch_resume(swim);
 }

@@ -4,14 +4,27 @@
  * refutation therefore needs nothing but UDP. Otherwise the receiver asks the sender for that one
  * member over TCP, and gossips the summary only once it can answer the same question.
  *
- * Nothing is queued or retried here. Gossip repeats each summary from several senders, and state
+ * A failed fetch is not retried. Gossip repeats each summary from several senders, and state
  * digests reveal what is still missing after that. */
 #ifndef SWIM_META_FETCH_H
 #define SWIM_META_FETCH_H
 
 #include "stream_table.h"
 
-enum { META_FETCHES_MAX = 32 }; /* at once; half of the streams that are reserved for dialing */
+enum {
+    META_FETCHES_MAX = 32,          /* at once; half of the streams that are reserved for dialing */
+    META_FETCHES_WAITING_MAX = 256, /* well above the largest batch of a deploy */
+};
+
+struct waiting_fetch;
+
+struct meta_fetches {
+    struct waiting_fetch *waiting; /* owned; a list, the oldest first */
+};
+
+/* Starts the waiting fetches for which there is a stream now. Call it once per probe interval. */
+void meta_fetch_resume(struct swim *swim);
+void meta_fetch_fini(struct swim *swim);
 
 /* Handles the encoded summary in a datagram. */
 void meta_fetch_on_summary(struct swim *swim, const struct endpoint *from, struct span encoded);

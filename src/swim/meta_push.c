@@ -118,6 +118,7 @@ bool meta_push_send(struct swim *swim, const struct swim_stream *stream)
 
 void meta_push_on_reply(struct swim *swim, const struct swim_stream *stream)
 {
+    listing_check_large_meta(swim, stream);
     stream_table_close(swim, stream->id);
     meta_push_schedule(swim);
 }

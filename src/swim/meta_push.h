@@ -2,7 +2,7 @@
  *
  * They accept it, but ignore summaries, and take an alive message over TCP only as part of a
  * push/pull. A member whose metadata has no short form therefore *pushes* each of its alive
- * messages to each of them: it starts a push/pull that lists only itself, and discards the reply.
+ * messages to each of them: it starts a push/pull that lists only itself, and merges no reply.
  *
  * A failed push is not repeated. An agent that has missed a refutation tells the member of its
  * suspicion, which causes another push, and periodic push/pulls repair the rest. */

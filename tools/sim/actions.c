@@ -6,15 +6,14 @@ static const uint64_t retry_interval = 30 * NANOSECONDS_PER_S; /* the agent's de
 void simulation_change_tags(struct simulation *simulation, uint32_t member)
 {
     struct machine *machine = &simulation->machines[member];
-    char text[16];
-    struct tag tag;
+    BUFFER(meta, LARGE_META_SIZE_MAX);
     if (!machine->serf || machine->leaving || machine->paused)
         return;
     machine->tag_version++;
-    sim_tag_of(machine->tag_version, text, &tag);
+    machine_write_meta(simulation, machine, &meta);
     sim_trace_line(simulation, member, "tags v=%u", machine->tag_version);
     checker_tags_changed(simulation->checker, simulation->now, member, machine->tag_version);
-    serf_set_tags(machine->serf, machine_now(simulation, machine), &tag, 1);
+    serf_set_meta(machine->serf, machine_now(simulation, machine), buffer_span(&meta));
     machine_drain(simulation, machine);
 }
 

@@ -36,6 +36,8 @@ void sim_trace_line(const struct simulation *simulation, uint32_t member, const 
     fputc('\n', file);
 }
 
+enum { UNFRAGMENTED_SIZE_MAX = 1472 }; /* of a UDP payload over IPv4 and Ethernet */
+
 void machine_send(struct simulation *simulation, const struct machine *machine, uint32_t address,
                   struct span bytes)
 {
@@ -43,7 +45,9 @@ void machine_send(struct simulation *simulation, const struct machine *machine, 
     uint32_t copies = 0;
     if (address < simulation->address_count && simulation->owner_of[address] < MEMBERS_MAX) {
         uint32_t to = simulation->owner_of[address];
-        copies = links_send(&simulation->links, &simulation->random, machine->number, to, delays);
+        if (!simulation->drops_fragments || bytes.size <= UNFRAGMENTED_SIZE_MAX)
+            copies =
+                links_send(&simulation->links, &simulation->random, machine->number, to, delays);
         exclusions_packet(simulation, machine->number, to, copies > 0 ? delays[0] : TIME_NEVER);
         simulation->counts.distant_datagrams +=
             links_cross_regions(&simulation->links, machine->number, to);
@@ -152,6 +156,10 @@ static void note_members(struct simulation *simulation, struct machine *machine,
                        member_event_name(effect->members.type), SPAN_PRINT(member->name));
         if (subject < simulation->member_count)
             note_weak_evidence(simulation, machine, effect->members.type, member);
+        if (subject == machine->number && effect->members.type == MEMBER_EVENT_UPDATE &&
+            machine->has_large_tags) /* the core chooses their form */
+            checker_tags_changed(simulation->checker, simulation->now, subject,
+                                 tag_version_of(member->meta));
         checker_member_event(simulation->checker, simulation->now, machine->number,
                              effect->members.type, subject, tag_version_of(member->meta));
         resets_member_event(simulation, machine->number, effect->members.type, subject);

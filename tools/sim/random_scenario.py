@@ -213,6 +213,14 @@ def scale_down_scenario(dice: Dice) -> list[str]:
     return [*lines, f"at {FORMING_S + duration}s heal", *events_until(FORMING_S + duration, dice.draw(2000, 6000))]
 
 
+def large_members(dice: Dice) -> list[str]:
+    """A third of the scenarios have members with large tags, which change during the faults. Most of those drop fragments."""
+    if dice.draw(0, 2):
+        return []
+    changes = f"at {FORMING_S}s every {dice.draw(500, 6000)}ms {dice.draw(1, 15)} times tags any {dice.draw(1, 3)}"
+    return [f"large {('all', '0%..50%', '2')[dice.draw(0, 2)]}", changes] + ["unfragmented"] * (dice.draw(0, 3) > 0)
+
+
 def family_of(seed: int) -> Callable[[Dice], list[str]] | None:
     """Returns the function that writes a seed's scenario, or None for a mix of all short faults."""
     if seed % 2 == 1:
@@ -223,7 +231,7 @@ def family_of(seed: int) -> Callable[[Dice], list[str]] | None:
 def random_scenario(seed: int) -> str:
     dice = Dice(seed)
     if family := family_of(seed):
-        lines = family(dice)
+        lines = family(dice) + large_members(dice)
         return "\n".join([f"# Random scenario {seed}.", *lines, "expect resets", "run until agreed for 60s", ""])
     members = dice.draw(3, 24)
     lines = [f"# Random scenario {seed}.", f"members {members}"]
@@ -244,7 +252,7 @@ def random_scenario(seed: int) -> str:
     for _ in range(dice.draw(0, 1) * dice.draw(1, 3)):
         lines.append(f"at {dice.draw(FORMING_S, FORMING_S + FAULTS_S)}s restart any {dice.draw(1, members)} over "
                      f"{dice.draw(1, 40)}s{' gracefully' * dice.draw(0, 1)} after {dice.draw(0, 8000)}ms")
-    lines += failover_times(dice, members)
+    lines += failover_times(dice, members) + large_members(dice)
     # Most runs end once the suspicions from before convergence are over. One in eight waits for every bound.
     agreed = "run until agreed for 5m" if choice in (1, 3) else "run until agreed for 60s"
     return "\n".join([*lines, "expect resets", "run until settled" if seed % 8 == 0 else agreed, ""])

@@ -40,6 +40,7 @@ static const struct value scenario_values[] = {
     VALUE(scenario, settle_bound),
     VALUE(scenario, event_deadline),
     VALUE(scenario, update_deadline),
+    VALUE(scenario, drops_fragments),
     VALUE(scenario, plane),
     VALUE(scenario, names_lag),
     VALUE(scenario, run),
@@ -132,6 +133,7 @@ void scenario_read(struct scenario *scenario, const json_t *object)
     read_values(object, scenario_values, scenario);
     read_values(object, expectation_values, &scenario->expect);
     read_values(json_object_get(object, "link"), link_values, &scenario->link);
+    read_set(json_object_get(object, "large"), &scenario->large);
     read_failovers(json_object_get(object, "failovers"), scenario);
     for (; scenario->profile_count < json_array_size(profiles); scenario->profile_count++) {
         const json_t *from = json_array_get(profiles, scenario->profile_count);

@@ -112,6 +112,8 @@ struct scenario {
     uint32_t profile_count;
     struct failover_rule failovers[PROFILE_RULES_MAX]; /* likewise */
     uint32_t failover_count;
+    struct member_set large; /* the members with large tags */
+    bool drops_fragments;
     uint32_t event_window;      /* overrides event_buffer, unless it is 0 */
     uint64_t reconnect_timeout; /* likewise */
     struct link link;

@@ -261,6 +261,10 @@ class Reader:
             scenario["swim"] = scenario.get("swim", {}) | {"suspicion_time": self.duration()}
         elif self.take("failover"):
             self.failover()
+        elif self.take("large"):
+            scenario["large"] = self.set()
+        elif self.take("unfragmented"):
+            scenario["drops_fragments"] = True
         elif self.take("digestless"):
             scenario["swim"] = scenario.get("swim", {}) | {"left_out": SWIM_RULE_STATE_DIGESTS}
         elif self.take("plane"):
@@ -329,6 +333,7 @@ def scenario_of(name: str, text: str, members: int = 0) -> dict[str, Any]:
     members = scenario["member_count"] = members or scenario["member_count"]
     for rule in scenario["profiles"]:
         fit(rule["set"], members, f"{name}: a profile")
+    fit(scenario.get("large", []), members, f"{name}: large")
     for rule in scenario.get("failovers", []):
         fit(rule["set"], members, f"{name}: a failover time")
     for action in scenario["actions"]:

@@ -135,6 +135,7 @@ struct machine {
     uint32_t profile;  /* index into the simulation's configurations */
     uint32_t tag_version;
     uint64_t failover_time;
+    bool has_large_tags;
     bool powered_off; /* The machine is off, and does not even refuse connections. */
     bool foreign;     /* The process is a foreign node; see simulation_reuse_address. */
     bool paused;      /* The process neither sends nor reads, as under SIGSTOP. */
@@ -220,6 +221,7 @@ struct simulation {
     struct resets *resets;         /* owned; likewise (resets.h) */
     uint64_t past_end;             /* the first Lamport time after those of past.h, or 0 */
     struct exclusions *exclusions; /* owned; NULL unless a member has a failover_time */
+    bool drops_fragments;
     struct sim_trace trace;
     struct simulation_counts counts;
     uint32_t unchecked_steps; /* since the last call of serf_check_invariants */

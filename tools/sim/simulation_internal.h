@@ -93,9 +93,9 @@ void machine_send(struct simulation *simulation, const struct machine *machine, 
 /* End a pause, and a period of slowness. */
 void machine_resume(struct simulation *simulation, struct machine *machine);
 void machine_become_fast(struct simulation *simulation, struct machine *machine);
-/* Builds the tag that encodes `version`, using `text` as storage. Returns the number of tags, which
- * is 0 for version 0. */
-size_t sim_tag_of(uint32_t version, char text[16], struct tag *tag);
+/* Appends the metadata for the machine's tag_version. */
+void machine_write_meta(const struct simulation *simulation, const struct machine *machine,
+                        struct buffer *meta);
 
 /* --- stall.c --- */
 

@@ -12,6 +12,8 @@ foreach name : [
     'test_gossip',
     'test_identity_probe',
     'test_indirect_probe',
+    'test_meta_fetch',
+    'test_meta_push',
     'test_ping_window',
     'test_probe',
     'test_probe_failure',

@@ -1,0 +1,249 @@
+/* Tests members whose tags exceed 512 bytes. No test may cause a datagram that needs IP fragments.
+ * A member without the overlay stands in for HashiCorp Serf: it ignores summaries. */
+#include "unit_test.h"
+
+#include "serf_message.h"
+#include "virtual_network.h"
+
+#include <stdio.h>
+
+#define MS(n) (SECONDS(n) / 1000)
+
+enum { LARGE = 5000 };
+
+static struct network *network;
+
+static void forbid_fragments(void *context, const struct host *from, const struct effect *effect)
+{
+    (void)context;
+    (void)from;
+    assert_in_range(effect->packet.datagram.size, 1, 1472);
+}
+
+static void append_tags(struct buffer *meta, char letter, size_t size)
+{
+    char value[LARGE];
+    memset(value, letter, size);
+    const struct tag tag = {span_text("k"), span_make(value, size)};
+    assert_true(serf_encode_tags(meta, SERF_VERSION_MAX, &tag, 1));
+}
+
+static void change(uint32_t number, char letter, bool with_short_form)
+{
+    BUFFER(meta, LARGE_META_SIZE_MAX);
+    append_tags(&meta, letter, LARGE);
+    if (with_short_form)
+        append_tags(&meta, letter, 1);
+    serf_set_meta(network->hosts[number].serf, network->now, buffer_span(&meta));
+    host_drain(network, &network->hosts[number]);
+}
+
+static struct host *start_as(uint32_t number, const char *name, bool is_cserf)
+{
+    struct serf_config config = network_config();
+    BUFFER(meta, LARGE_META_SIZE_MAX);
+    append_tags(&meta, 'a', is_cserf ? LARGE : 1);
+    config.swim.meta = buffer_span(&meta);
+    config.swim.compress = false; /* or these tags would fit into a datagram */
+    config.overlay = is_cserf;
+    struct host *host = network_start(network, number, name, &config);
+    if (number > 0)
+        host_join(network, host, "10.0.0.1");
+    return host;
+}
+
+static struct host *start(uint32_t number, bool is_cserf)
+{
+    char name[16];
+    snprintf(name, sizeof name, "n%u", number);
+    return start_as(number, name, is_cserf);
+}
+
+static void form_cluster(uint32_t large, uint32_t hashicorp)
+{
+    network = network_new(1);
+    network->look = forbid_fragments;
+    network->delay = MS(1);
+    for (uint32_t i = 0; i < large + hashicorp; i++)
+        start(i, i < large);
+    assert_true(network_run_until(network, SECONDS(10), network_agrees));
+    network_run(network, SECONDS(15));
+}
+
+static void assert_all_see(uint32_t number, char letter, size_t size)
+{
+    for (uint32_t i = 0; i < network->host_count; i++) {
+        struct member_view member;
+        if (!network->hosts[i].serf)
+            continue;
+        assert_true(serf_find_member(network->hosts[i].serf, span_text(network->hosts[number].name),
+                                     &member));
+        struct span value = tag_find(member.meta, span_text("k"));
+        assert_int_equal(value.size, size);
+        assert_int_equal(value.data[0], letter);
+        assert_false(member.is_suspect);
+    }
+}
+
+static uint64_t stream_bytes(void)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < network->host_count; i++)
+        sum += network->hosts[i].stream_bytes_sent;
+    return sum;
+}
+
+TEST(change_takes_five_hops_and_one_copy_per_peer_at_any_cluster_size)
+{
+    for (uint32_t size = 5; size <= 50; size += 45) {
+        form_cluster(size, 0);
+        uint64_t before = stream_bytes();
+        change(1, 'b', false);
+        network_run(network, MS(10));
+        assert_all_see(1, 'b', LARGE);
+        network_run(network, SECONDS(3));
+        assert_in_range((stream_bytes() - before) / (size - 1), LARGE, LARGE + 300);
+        network_free(network);
+    }
+}
+
+TEST(peer_that_cannot_connect_to_a_member_gets_its_tags_from_another)
+{
+    form_cluster(8, 0);
+    network_cut(network, &network->hosts[1], &network->hosts[2], false, true);
+    change(1, 'b', false);
+    network_run(network, SECONDS(2));
+    assert_all_see(1, 'b', LARGE);
+    network_free(network);
+}
+
+static void deliver_report(uint32_t to, enum message_type type, const char *subject,
+                           uint32_t incarnation)
+{
+    const struct suspect_message report = {incarnation, span_text(subject), span_text("n0")};
+    BUFFER(datagram, 256);
+    message_write(&datagram, type, &suspect_structure, &report);
+    host_deliver(network, &network->hosts[to], buffer_span(&datagram));
+}
+
+static void suspect_and_expect_refutation(void)
+{
+    for (uint32_t i = 0; i < network->host_count; i++)
+        deliver_report(i, MESSAGE_SUSPECT, "n1", 10);
+    network_run(network, SECONDS(1));
+    assert_true(host_logged(&network->hosts[1], "Refuting a suspect message"));
+    assert_all_see(1, 'a', LARGE);
+}
+
+TEST(refutation_needs_no_stream)
+{
+    form_cluster(5, 0);
+    uint64_t before = stream_bytes();
+    suspect_and_expect_refutation();
+    assert_int_equal(stream_bytes(), before);
+    network_free(network);
+}
+
+TEST(changes_and_refutations_reach_more_serf_agents_than_there_are_pushes_at_once)
+{
+    form_cluster(2, 20);
+    suspect_and_expect_refutation();
+    change(1, 'b', false);
+    network_run(network, MS(30));
+    assert_all_see(1, 'b', LARGE);
+    network_free(network);
+}
+
+TEST(serf_agent_that_restarts_unnoticed_lists_large_members_at_once)
+{
+    form_cluster(3, 1);
+    network_kill(network, &network->hosts[3]);
+    start(3, false);
+    network_run(network, MS(30));
+    assert_true(network_agrees(network));
+    network_free(network);
+}
+
+TEST(failure_overtakes_the_changes_of_all_members)
+{
+    enum { SIZE = 50 };
+    form_cluster(SIZE + 1, 0);
+    network_kill(network, &network->hosts[SIZE]);
+    for (uint32_t i = 0; i < SIZE; i++)
+        change(i, 'b', false);
+    network_run(network, MS(20));
+    for (uint32_t i = 0; i < SIZE; i++)
+        assert_all_see(i, 'b', LARGE);
+    deliver_report(0, MESSAGE_DEAD, "n50", 10);
+    network_run(network, SECONDS(1));
+    assert_true(network_agrees(network));
+    network_free(network);
+}
+
+TEST(change_just_before_a_leave_arrives)
+{
+    for (uint64_t delay = 1; delay <= 40; delay += 39) {
+        form_cluster(6, 0);
+        network->delay = MS(delay);
+        change(1, 'b', false);
+        host_leave(network, &network->hosts[1]);
+        network_run(network, SECONDS(5));
+        assert_int_equal(host_sees(&network->hosts[0], "n1"), STATUS_LEFT);
+        assert_all_see(1, 'b', LARGE);
+        network_free(network);
+    }
+}
+
+TEST(short_form_is_in_effect_exactly_while_another_kind_of_member_is_live)
+{
+    form_cluster(3, 0);
+    change(1, 'b', true);
+    network_run(network, SECONDS(1));
+    assert_all_see(1, 'b', LARGE);
+    struct host *other = start(3, false);
+    network_run(network, SECONDS(1));
+    assert_all_see(1, 'b', 1);
+    change(1, 'c', true);
+    network_run(network, MS(2));
+    assert_all_see(1, 'c', 1);
+    network_kill(network, other);
+    network_run(network, SECONDS(30));
+    assert_all_see(1, 'c', LARGE);
+    network_free(network);
+}
+
+TEST(member_that_joins_with_its_short_form_follows_up_with_all_tags)
+{
+    form_cluster(1, 0);
+    start(1, true);
+    change(1, 'b', true);
+    network_cut(network, &network->hosts[0], &network->hosts[1], true, false);
+    network_run(network, MS(30));
+    assert_all_see(1, 'b', LARGE);
+    network_free(network);
+}
+
+TEST(large_member_returns_at_a_new_address)
+{
+    form_cluster(4, 0);
+    network_kill(network, &network->hosts[3]);
+    network_move(network, &network->hosts[3], "10.0.1.9");
+    const struct host *moved = start(3, true);
+    network_run(network, SECONDS(15));
+    struct member_view member;
+    assert_true(network_agrees(network));
+    assert_true(serf_find_member(network->hosts[1].serf, span_text("n3"), &member));
+    assert_true(endpoint_equal(&member.endpoint, &moved->endpoint));
+    assert_all_see(3, 'a', LARGE);
+    network_free(network);
+}
+
+TEST(duplicate_of_a_large_member_loses_the_vote)
+{
+    form_cluster(4, 0);
+    const struct host *duplicate = start_as(4, "n1", true);
+    network_run(network, SECONDS(30));
+    assert_true(duplicate->stopped);
+    assert_false(network->hosts[1].stopped);
+    network_free(network);
+}

@@ -1,0 +1,151 @@
+/* Tests when a summary starts a fetch, and the limits on large metadata from peers. */
+#include "unit_test.h"
+
+#include "state.h"
+#include "swim_node.h"
+
+#include <stdio.h>
+
+static const uint8_t versions[VERSIONS_SIZE] = {1, 5 | VSN_FLAGS, 2, 2, 5, 5};
+static struct swim_node *node;
+
+static void start(void)
+{
+    struct swim_config config;
+    swim_config_lan(&config);
+    memcpy(config.versions, versions, sizeof versions);
+    config.probe_interval = config.push_pull_interval = 0;
+    node = swim_node_with_peers(3, &config);
+}
+
+/* The result is valid until the next call. */
+static struct alive_message alive_of(uint32_t member, uint32_t incarnation, size_t meta_size)
+{
+    static const uint8_t meta[LARGE_META_SIZE_MAX + 1];
+    static uint8_t address[4] = {10};
+    static char name[16];
+    snprintf(name, sizeof name, "m%u", member);
+    address[2] = (uint8_t)(member >> 8);
+    address[3] = (uint8_t)member;
+    return (struct alive_message){.incarnation = incarnation,
+                                  .node = span_text(name),
+                                  .address = span_make(address, sizeof address),
+                                  .port = 7946,
+                                  .meta = span_make(meta, meta_size),
+                                  .versions = span_make(versions, sizeof versions)};
+}
+
+/* Returns the member that the node then connects to, or 0. */
+static uint32_t receive_summary(uint32_t by, uint32_t member, uint32_t incarnation)
+{
+    const struct alive_message summary = alive_of(member, incarnation, 8);
+    BUFFER(encoded, 256);
+    msgpack_write_structure(&encoded, &alive_structure, MSGPACK_GOSSIP, &summary);
+    const struct nack_message nack = {.summary = buffer_span(&encoded)};
+    swim_node_clear(node);
+    swim_node_receive(node, by, MESSAGE_NACK, &nack_structure, &nack);
+    return node->opened_count > 0 ? node->opened[0].to : 0;
+}
+
+static bool accepts(uint32_t member, uint32_t incarnation, size_t meta_size)
+{
+    const struct alive_message alive = alive_of(member, incarnation, meta_size);
+    state_apply_alive(node->swim, &node->swim->config.advertise, &alive, true);
+    swim_node_drain(node);
+    return swim_find_member(node->swim, alive.node) != MEMBER_NONE &&
+           swim_node_record(node, member)->incarnation == incarnation;
+}
+
+TEST(only_a_newer_summary_is_fetched_and_only_once)
+{
+    start();
+    assert_int_equal(receive_summary(2, 3, 1), 0);
+    assert_int_equal(receive_summary(2, 3, 2), 2);
+    assert_int_equal(receive_summary(3, 3, 2), 0);
+    assert_int_equal(receive_summary(3, 3, 3), 3);
+    assert_int_equal(swim_node_record(node, 3)->incarnation, 1);
+    swim_node_free(node);
+}
+
+TEST(summary_from_an_unknown_address_is_fetched_from_its_subject)
+{
+    start();
+    assert_int_equal(receive_summary(99, 4, 1), 4);
+    swim_node_free(node);
+}
+
+TEST(overdue_fetch_lets_another_source_be_asked)
+{
+    start();
+    assert_int_equal(receive_summary(2, 4, 1), 2);
+    swim_node_run(node, node->swim->config.probe_timeout);
+    assert_int_equal(receive_summary(2, 4, 1), 0);
+    assert_int_equal(receive_summary(3, 4, 1), 3);
+    swim_node_free(node);
+}
+
+TEST(fetches_are_limited_and_overdue_ones_give_way)
+{
+    start();
+    for (uint32_t i = 0; i < META_FETCHES_MAX; i++)
+        assert_int_equal(receive_summary(2, 10 + i, 1), 2);
+    assert_int_equal(receive_summary(3, 4, 1), 0);
+    swim_node_run(node, node->swim->config.probe_timeout);
+    assert_int_equal(receive_summary(3, 4, 1), 3);
+    assert_int_equal(swim_stats(node->swim).streams, META_FETCHES_MAX);
+    swim_node_free(node);
+}
+
+TEST(waiting_fetches_are_limited)
+{
+    start();
+    for (uint32_t i = 0; i < META_FETCHES_MAX + META_FETCHES_WAITING_MAX; i++)
+        receive_summary(2, 10 + i, 1);
+    assert_null(strstr(buffer_text(&node->log), "Not fetching"));
+    receive_summary(2, 4, 1);
+    assert_non_null(strstr(buffer_text(&node->log), "Not fetching the tags of 'm4'"));
+    swim_node_free(node);
+}
+
+TEST(summary_of_a_previous_instance_is_refuted_without_a_fetch)
+{
+    start();
+    assert_int_equal(receive_summary(2, 1, 7), 0);
+    assert_int_equal(local_incarnation(node->swim), 8);
+    swim_node_free(node);
+}
+
+TEST(omitted_metadata_is_neither_stored_nor_a_difference_to_refute)
+{
+    start();
+    swim_node_receive_alive_with(node, 2, 9, 5 | VSN_FLAGS, "\xff\xc0");
+    swim_node_receive_alive_with(node, 1, 1, 5 | VSN_FLAGS, "\xff\xc0");
+    assert_int_equal(swim_node_record(node, 2)->incarnation, 1);
+    assert_int_equal(local_incarnation(node->swim), 1);
+    swim_node_free(node);
+}
+
+TEST(new_large_metadata_is_gossiped_after_failures_unless_it_refutes_one)
+{
+    start();
+    assert_true(accepts(3, 2, 1000));
+    assert_true(swim_node_record(node, 3)->in_arrivals);
+    swim_node_receive_suspect(node, 3, 2, 2);
+    assert_true(accepts(3, 3, 1001));
+    assert_false(swim_node_record(node, 3)->in_arrivals);
+    swim_node_free(node);
+}
+
+TEST(large_metadata_is_limited_for_each_member_and_for_all_together)
+{
+    start();
+    assert_false(accepts(4, 1, LARGE_META_SIZE_MAX + 1));
+    for (uint32_t i = 0; i < LARGE_META_BYTES_MAX / LARGE_META_SIZE_MAX; i++)
+        assert_true(accepts(10 + i, 1, LARGE_META_SIZE_MAX));
+    assert_false(accepts(4, 1, META_SIZE_MAX + 1));
+    assert_true(accepts(4, 1, META_SIZE_MAX));
+    assert_true(accepts(10, 2, LARGE_META_SIZE_MAX));
+    assert_true(accepts(10, 3, 0));
+    assert_true(accepts(4, 2, LARGE_META_SIZE_MAX));
+    swim_node_free(node);
+}
