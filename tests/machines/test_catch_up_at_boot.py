@@ -1,0 +1,151 @@
+"""`serf setup service -catch-up` and its unit, on a machine whose member name is not its host name."""
+
+import pytest
+
+from agents import timeout_after
+from machine import booted, on_each
+from setup_steps import block, form_cluster, fresh_site, refusal, set_up
+
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
+
+NAME = "customer-portal"
+UNIT = f"serf-catch-up@{NAME}"
+SERVICE = f"service -strict -deploy=/srv/web/release {NAME} 'test -e /srv/web/index.html'"
+CATCHING_UP = f"{SERVICE} -catch-up"
+SCRIPT = """#!/bin/sh
+echo "$1" >>/srv/attempts
+while [ -e /srv/stalled ]; do sleep 0.2; done
+[ ! -e /srv/offline ] || { echo "the download failed"; exit 1; }
+echo "$1" >/srv/web/index.html
+"""
+RETRY_S = timeout_after(40)
+
+
+@pytest.fixture(scope="module")
+def machines(tmp_path_factory, private_network):
+    with booted({"old": "10.0.0.1", "new": "10.0.0.2"}, tmp_path_factory.mktemp("machines")) as machines:
+        on_each(machines, lambda machine: machine.must("sudo apt install -y nftables"))
+        yield machines
+
+
+@pytest.fixture
+def site(machines):
+    """The first machine has had a deploy of v2. The second has v1, and has not declared the service."""
+    old, new = fresh_site(machines).machines
+    for machine in machines:
+        machine.must("sudo tee /srv/web/release; sudo journalctl --rotate --vacuum-time=1us", SCRIPT)
+        machine.write("/etc/serf/local.json", f'{{"node_name": "i-0abc.{machine.name} (spot)", "check_interval": "1s"}}')
+    form_cluster(old, new)
+    set_up(old, SERVICE)
+    deploy(old, "v2")
+    return old, new
+
+
+def deploy(machine, version):
+    machine.must(f"sudo serf deploy -min-healthy=0 {NAME} {version}")
+
+
+def attempts(machine):
+    return machine.run("cat /srv/attempts").stdout.split()
+
+
+def wait_state(machine, state):
+    machine.wait(f"systemctl show -P SubState {UNIT} | grep -x {state}", RETRY_S)
+
+
+def wait_caught_up(machine, version):
+    wait_state(machine, "exited")
+    assert machine.must("cat /srv/web/index.html") == f"{version}\n"
+    machine.must(f"sudo serf wait -service={NAME} -alive=2")
+
+
+def test_a_machine_catches_up_after_setup_and_at_boot_and_at_no_other_time(site):
+    old, new = site
+    set_up(new, CATCHING_UP)
+    wait_caught_up(new, "v2")
+
+    new.must("sudo systemctl stop serf")
+    deploy(old, "v3")
+    invocation = new.must(f"systemctl show -P InvocationID {UNIT}")
+    new.must("sudo systemctl start serf multi-user.target; sudo apt install -y --reinstall ./cserf_*.deb")
+    assert "Nothing has changed" in set_up(new, CATCHING_UP)
+    assert new.must(f"systemctl show -P InvocationID {UNIT}") == invocation
+
+    for _ in range(2):
+        new.power_off()
+        new.boot()
+        wait_caught_up(new, "v3")
+    assert attempts(new) == attempts(old) == ["v2", "v3"]
+
+
+def test_it_outlasts_a_late_join_maintenance_and_a_failed_download_and_the_status_leads_to_its_journal(site):
+    old, new = site
+    new.must("sudo serf maint -enable; sudo touch /srv/offline")
+    block(old, f"ip saddr {new.address} drop")
+    new.must("sudo systemctl restart serf")
+    set_up(new, CATCHING_UP)
+    new.wait(f"sudo journalctl -u {UNIT} | grep 'Waiting for the agent to join'")
+
+    old.must("sudo nft flush ruleset")
+    new.wait(f"sudo journalctl -u {UNIT} | grep 'in maintenance'", RETRY_S)
+    new.must("sudo serf maint -disable")
+    new.wait(f"sudo journalctl -u {UNIT} | grep 'the download failed'", RETRY_S)
+    wait_state(new, "auto-restart")
+    assert "Nothing has changed" in set_up(new, CATCHING_UP)
+    new.wait(f"sudo serf status | grep {UNIT}")
+    old.wait("sudo serf status | grep serf-catch-up@")
+
+    new.must("sudo rm /srv/offline")
+    wait_caught_up(new, "v2")
+
+
+def test_a_stalled_download_holds_up_neither_setup_nor_a_shutdown_nor_the_boot(site):
+    _, new = site
+    new.must("sudo touch /srv/stalled")
+    set_up(new, CATCHING_UP)
+    new.wait("test -e /srv/attempts")
+    new.power_off()
+    new.boot()
+    shutdown = new.must("sudo journalctl --boot=-1 --output=cat --unit='serf*'")
+    assert "Stopped serf-catch-up" in shutdown and "timed out" not in shutdown
+    wait_state(new, "running")
+    new.must("sudo rm /srv/stalled")
+    wait_caught_up(new, "v2")
+
+
+def test_a_deploy_succeeds_while_a_machine_is_catching_up(site):
+    old, new = site
+    set_up(new, CATCHING_UP)
+    new.wait(f"sudo journalctl -u {UNIT} | grep 'Deploying to'")
+    deploy(old, "v3")
+    wait_caught_up(new, "v3")
+
+
+@pytest.mark.parametrize("command", [f"serf setup {SERVICE}", f"serf setup service -remove {NAME}", "dpkg --purge cserf"],
+                         ids=["repeated without it", "removed", "purged"])
+def test_the_unit_goes_with_the_option(site, command):
+    _, new = site
+    new.must("sudo serf maint -enable")
+    set_up(new, CATCHING_UP)
+    wait_state(new, "auto-restart")
+    new.must(f"sudo {command}")
+    assert new.must(f"systemctl show -P SubState {UNIT}; sudo find /etc -name '*catch-up*'") == "dead\n"
+
+
+def test_nothing_installs_itself_without_the_option_or_after_a_refusal(site):
+    _, new = site
+    assert "requires -strict" in refusal(new, CATCHING_UP.replace("-strict ", ""))
+    assert "and -deploy" in refusal(new, CATCHING_UP.replace("-deploy=/srv/web/release ", ""))
+    assert "is outdated" in set_up(new, SERVICE)
+    new.power_off()
+    new.boot()
+    assert "catch-up@" not in new.must("systemctl list-units --all")
+    new.wait("sudo serf status | grep outdated")
+    assert not attempts(new)
+
+
+def test_the_catch_up_allows_for_a_script_with_a_long_time_limit(site):
+    _, new = site
+    new.must("sudo touch /srv/stalled")
+    set_up(new, f"{CATCHING_UP} -timeout=20m")
+    new.wait(f"grep -az -e -timeout=22m0s /proc/$(systemctl show -P MainPID {UNIT})/cmdline")
