@@ -103,7 +103,7 @@ def test_a_majority_job_never_runs_twice_whatever_restarts(start, job, procedure
 def test_a_majority_job_never_runs_twice_if_its_tag_cannot_be_restored(start, job):
     machines = start(MAJORITY)
     old_watch, runner = machines[0].watches[KEY], machines[0]
-    runner.config["tags"] = {"a": "x" * 500}
+    runner.config["services"] = {f"{number:062}": 80 for number in range(102)}  # These leave 14 of the 8,192 bytes.
     restart_in_order([one_after_another(restart_agent(machine, SIGKILL), restart_watch(machine, KEY, SIGTERM))
                       for machine in machines], 0)
     assert old_watch.process.wait(TIMEOUT_S) == 0

@@ -9,6 +9,7 @@ import pytest
 
 import http_endpoints
 from agents import OURS, TIMEOUT_S, environment, wait_until
+from large_tags import limit_to_512_bytes
 from moved_clock import MovedClock
 from namespace import require_nft
 from previous import RELEASE_0_9, previous_release
@@ -263,6 +264,8 @@ def test_a_catch_up_waits_for_the_join(fleet):
 @pytest.mark.parametrize("filler", ["", "x" * 490], ids=["by its tag", "without space for its tag"])
 def test_a_catch_up_waits_for_a_running_deploy(fleet, filler):
     a, _ = fleet.start("ab")
+    if filler:
+        limit_to_512_bytes(fleet.lb)
     fleet.lb.cli("tags", f"-set=filler={filler}")
     a.set("pause")
     deploy = background(fleet.lb, "v2")
@@ -299,6 +302,7 @@ def test_new_machines_can_all_catch_up_at_once(fleet):
 
 def test_a_catch_up_finds_an_instance_whose_tags_have_no_space_for_a_stamp(fleet):
     fleet.start("a")
+    limit_to_512_bytes(fleet.lb)
     b = Machine(fleet, "b", tags={"filler": "x" * 464}).boot()
     b.agent.wait_log("Service web is outdated")
     assert "serf:stamp:web" not in b.agent.members()["b"]["tags"]

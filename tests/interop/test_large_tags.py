@@ -2,6 +2,7 @@
 
 Four sites fit into 512 bytes without their versions and stamps, so 0.10.0 accepts them. Twenty do not."""
 
+import base64
 import signal
 import subprocess
 
@@ -12,7 +13,7 @@ from agents import OURS, SERF, next_host, wait_until
 from large_tags import STAMP, commit_of, deployed_sites, limit_to_512_bytes, services_of, site_names
 from namespace import require_nft
 from previous import previous_release
-from rpc import RpcClient
+from rpc import RpcClient, RpcError
 
 RELEASE_0_10 = "48fa0e0"
 needs_old_release = pytest.mark.slow
@@ -78,10 +79,10 @@ def test_twenty_sites_fit_with_five_jobs_twenty_deploys_and_the_most_tags_that_a
 
 def test_deploys_give_way_to_stamps(machine):
     agent = machine("a", 37)
-    for site in site_names(20):
-        hold(agent, f"serf:deploy:{site}:3f2a", "f" * 64)
-    tags = agent.members()["a"]["tags"]
-    assert all_tags(37).items() <= tags.items() and len(tags) < len(all_tags(37)) + 20
+    with pytest.raises(RpcError, match="tags are full"):
+        for site in site_names(20):
+            hold(agent, f"serf:deploy:{site}:3f2a", "f" * 64)
+    assert all_tags(37).items() <= agent.members()["a"]["tags"].items()
 
 
 def test_too_many_services_are_refused(cluster):
@@ -195,3 +196,12 @@ def test_a_reload_does_not_hide_a_machine_from_an_older_agent(cluster, machine):
     cluster.wait_left(old)
     agent.reload()
     assert f"svc:{site_names(20)[-1]}" in agent.info()["tags"]
+
+
+@needs_old_release
+def test_the_older_release_reads_past_the_held_failure_of_a_large_member(cluster, machine, tmp_path):
+    peer = cluster.agent(OURS, "peer")
+    held = base64.b64encode(p.alive("large", next_host(), meta=b"x" * 8192)).decode()
+    (tmp_path / "a").write_text(f"# member-held: failed {held}\nalive: peer {peer.address}\n")
+    machine("a", 4, previous_release(RELEASE_0_10))
+    wait_tags([peer], "a", short_tags())

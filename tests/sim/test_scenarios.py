@@ -113,6 +113,23 @@ def player(tmp_path):
     return play
 
 
+def test_members_agree_on_the_form_of_large_tags_while_serf_agents_come_and_go(play):
+    play("""members 12
+profile serf of 11..12
+large all
+unfragmented
+link delay 1ms..20ms loss 3%
+at 0s start 1..10 over 2s join service
+at 10s every 3s 40 times tags any 2
+at 20s start 11..12 join service
+at 40s partition 1..5 | 6..12
+at 90s heal
+at 110s leave 11
+at 115s restart 12 after 40s
+run until agreed for 60s
+""")
+
+
 def test_a_run_depends_on_its_seed_and_not_on_its_trace(play, tmp_path):
     busy = """members 12
 link delay 1ms..20ms loss 5% duplicate 5% reorder 10%

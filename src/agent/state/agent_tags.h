@@ -71,7 +71,7 @@ void agent_tags_update(struct agent_tags *tags, const struct tag *set, size_t se
 
 /* Sets a held tag, or removes it if `value` is NULL, and broadcasts the change. A held tag is never
  * saved, survives reloads, and hides an ordinary tag with the same key. Returns false with the
- * reason in `error` if it does not fit. A deploy's tag waits for space instead. */
+ * reason in `error` if it does not fit. */
 bool agent_tags_hold(struct agent_tags *tags, struct span key, const struct span *value,
                      struct buffer *error);
 
