@@ -13,8 +13,7 @@ enum { JOBS_MAX = 64, TEXT_SIZE_MAX = 1024 };
 static bool local_member_needs_large(const struct diagnose_input *input)
 {
     struct member_view self;
-    serf_local_member(input->serf, &self);
-    return meta_needs_large(self.meta);
+    return serf_find_member(input->serf, input->node_name, &self) && meta_needs_large(self.meta);
 }
 
 /* Appends "web-1" or "web-1 and 2 more". */
