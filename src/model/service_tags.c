@@ -128,26 +128,33 @@ struct member_health member_health_of_map(bool alive, bool unreachable, struct s
     return read_member(alive, unreachable, tags);
 }
 
+static bool read_service(const struct member_health *member, struct span key, struct span value,
+                         struct service *service)
+{
+    if (!service_tag_parse(key, value, service))
+        return false;
+    if (member->state > service->state)
+        service->state = member->state;
+    service->fitness = service->state == HEALTH_PASSING ? member->fitness : FITNESS_NONE;
+    return true;
+}
+
 bool member_health_next_service(struct member_health *member, struct service *service)
 {
-    struct span key, value;
-    while (tag_reader_next(&member->tags, &key, &value)) {
-        if (!service_tag_parse(key, value, service))
-            continue;
-        if (member->state > service->state)
-            service->state = member->state;
-        service->fitness = service->state == HEALTH_PASSING ? member->fitness : FITNESS_NONE;
-        return true;
-    }
+    for (struct span key, value; tag_reader_next(&member->tags, &key, &value);)
+        if (read_service(member, key, value, service))
+            return true;
     return false;
 }
 
+/* Comparing a name is much cheaper than parsing its tag. */
 bool member_health_find_service(const struct member_health *member, struct span name,
                                 struct service *service)
 {
-    struct member_health rest = *member;
-    while (member_health_next_service(&rest, service))
-        if (service_name_equal(service->name, name))
+    struct tag_reader tags = member->tags;
+    for (struct span key, value, each; tag_reader_next(&tags, &key, &value);)
+        if (span_cut_start(key, SERVICE_TAG_PREFIX, &each) && service_name_equal(each, name) &&
+            read_service(member, key, value, service))
             return true;
     return false;
 }

@@ -13,11 +13,4 @@ static inline struct member_health member_health_of_view(const struct member_vie
     return member_health_of_meta(member->status == STATUS_ALIVE, member->unreachable, member->meta);
 }
 
-static inline struct published_release release_of_view(const struct member_view *member,
-                                                       const struct service *service)
-{
-    const struct member_health health = member_health_of_view(member);
-    return published_release_of(&health, service->name);
-}
-
 #endif
