@@ -123,6 +123,18 @@ def test_a_join_with_seeds_fails_only_if_the_name_is_taken_or_no_answering_seed_
     assert "has joined" in set_up(second, "join -seeds=203.0.113.3,203.0.113.1", KEY)
 
 
+def test_a_join_through_a_tcp_load_balancer_warns_only_if_udp_is_closed_on_the_member_behind_it(site):
+    first, second, balancer = site.machines
+    set_up(first, JOIN, KEY)
+    balancer.write("/srv/seeds.cfg", f"listen seeds\n  bind {balancer.address}:7946\n  server first {first.address}:7946\n")
+    balancer.must("sudo systemd-run --unit=app -p Type=notify haproxy -Ws -f /srv/seeds.cfg")
+    printed = set_up(second, f"join -seeds={balancer.address}", KEY)
+    assert "has joined" in printed and "UDP" not in printed
+    block(first, "udp dport 7946 drop")
+    for seed in balancer, first:
+        assert f"{first.address}:7946: the UDP port is closed" in set_up(second, f"join -seeds={seed.address}", KEY)
+
+
 def test_a_first_machine_that_is_rebuilt_rejoins_its_cluster(site):
     for machine in site.machines:
         set_up(machine, JOIN, KEY)
