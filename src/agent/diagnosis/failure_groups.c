@@ -1,10 +1,14 @@
 /* A greedy search. A trait is a tag, a name prefix or a name suffix, and it explains failures only
  * if at least FAILED_PERCENT_MIN of the members that have it have failed. The trait that covers the
  * most ungrouped failures forms a group, and the search repeats on the rest. What remains may
- * still be concentrated on a few values of one tag. Network coordinates are tried last. */
+ * still be concentrated on a few values of one tag. Network coordinates are tried last.
+ *
+ * A failed member keeps its tags while deploys change those of the survivors. A deploy's stamp is
+ * therefore no trait, and a version is one only if the survivors have not run it. */
 #include "failure_groups.h"
 
 #include "array.h"
+#include "deploy_stamp.h"
 #include "serf_message.h"
 #include "time_units.h"
 #include "utf8.h"
@@ -30,7 +34,8 @@ struct trait {
     enum trait_kind kind;
     struct span key, value; /* a prefix or suffix has only a value */
     uint32_t members, failed;
-    uint32_t ungrouped; /* failed members that are not in a group yet */
+    uint32_t ungrouped;                   /* failed members that are not in a group yet */
+    const struct grouped_member *example; /* a failed member that has it */
 };
 
 /* A set of traits, sorted by by_trait. */
@@ -108,8 +113,10 @@ static struct span name_suffix(struct span name)
 static bool next_trait(struct trait_reader *reader, struct trait *trait)
 {
     *trait = (struct trait){.kind = TRAIT_TAG};
-    if (reader->has_tags && tag_reader_next(&reader->tags, &trait->key, &trait->value))
-        return true;
+    while (reader->has_tags && tag_reader_next(&reader->tags, &trait->key, &trait->value))
+        if (!span_starts_with(trait->key, STAMP_TAG_PREFIX))
+            return true;
+    trait->key = SPAN_EMPTY;
     reader->has_tags = false;
     while (reader->step < 2) {
         trait->kind = reader->step++ == 0 ? TRAIT_PREFIX : TRAIT_SUFFIX;
@@ -130,6 +137,7 @@ static void count_traits(struct traits *traits, const struct grouped_members *me
             continue;
         struct trait_reader reader = read_traits(&members->members[i]);
         for (struct trait wanted; next_trait(&reader, &wanted);) {
+            wanted.example = &members->members[i];
             struct trait *trait = find(traits, &wanted, failed);
             if (trait) {
                 trait->members++;
@@ -137,6 +145,40 @@ static void count_traits(struct traits *traits, const struct grouped_members *me
             }
         }
     }
+}
+
+/* --- versions --- */
+
+static struct stamp_tag stamp_of(const struct grouped_member *member, struct span service)
+{
+    struct member_health health = member_health_of_meta(!member->failed, false, member->meta);
+    return published_release_of(&health, service).tag;
+}
+
+/* Returns whether the trait is a version that a survivor has, or one that the whole service had
+ * before a later deploy. */
+static bool is_survived_version(const struct trait *trait, const struct grouped_members *members)
+{
+    struct span service;
+    if (trait->kind != TRAIT_TAG || !span_cut_start(trait->key, VERSION_TAG_PREFIX, &service))
+        return false;
+    if (trait->failed < trait->members)
+        return true;
+    struct stamp_tag deploy = stamp_of(trait->example, service);
+    for (size_t i = 0; deploy.complete && i < members->count; i++)
+        if (!members->members[i].failed &&
+            stamp_of(&members->members[i], service).stamp > deploy.stamp)
+            return true;
+    return false;
+}
+
+static void keep_possible_causes(struct traits *traits, const struct grouped_members *members)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < traits->count; i++)
+        if (traits->traits[i].failed > 1 && !is_survived_version(&traits->traits[i], members))
+            traits->traits[kept++] = traits->traits[i];
+    traits->count = kept;
 }
 
 /* --- groups --- */
@@ -365,6 +407,7 @@ static size_t group_by_traits(struct grouped_members *members, struct failure_gr
     size_t count = 0;
     count_traits(&traits, members, true);
     count_traits(&traits, members, false);
+    keep_possible_causes(&traits, members);
     for (const struct trait *trait;
          count < FAILURE_GROUPS_MAX - 2 && (trait = choose_trait(&traits, members));)
         group_by_trait(&groups[count++], members, trait);

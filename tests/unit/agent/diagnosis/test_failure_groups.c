@@ -166,3 +166,63 @@ TEST_F(a_tag_explains_failures_if_80_percent_of_its_members_failed, NULL, tear_d
     assert_string_equal(group_for_rack(32, 40), "rack=r1");
     assert_string_equal(group_for_rack(31, 39), ""); /* 79.5% */
 }
+
+/* --- the tags of deploys --- */
+
+static void add_instances(int instances, const char *version, const char *stamp, bool failed)
+{
+    const struct tag tags[] = {{span_text("serf:version:customer-portal"), span_text(version)},
+                               {span_text("serf:stamp:customer-portal"), span_text(stamp)}};
+    for (int i = 0; i < instances; i++) {
+        char name[32];
+        size_t index = count;
+        snprintf(name, sizeof name, "%zu", index);
+        add(name, "id", name, failed);
+        buffer_reset(&metas[index]);
+        assert_true(serf_encode_tags(&metas[index], 5, tags, 2));
+        members[index].meta = buffer_span(&metas[index]);
+    }
+}
+
+static void assert_one_group(const char *what)
+{
+    assert_int_equal(find(), 1);
+    assert_string_equal(groups[0].what, what);
+    assert_string_equal(groups[0].spread, "");
+}
+
+TEST_F(a_stamp_names_no_group, NULL, tear_down)
+{
+    add_instances(4, "latest", "100:complete", true);
+    add_instances(8, "latest", "200:complete", false);
+    assert_one_group("");
+}
+
+TEST_F(a_version_that_a_survivor_has_names_no_group, NULL, tear_down)
+{
+    add_instances(9, "3f2a9c1", "200", true);
+    add_instances(1, "3f2a9c1", "200", false);
+    add_instances(9, "77b01de", "100:complete", false);
+    assert_one_group("");
+}
+
+TEST_F(a_version_that_the_survivors_had_before_a_deploy_names_no_group, NULL, tear_down)
+{
+    add_instances(2, "v3", "100:complete", true);
+    add_instances(4, "v4", "200:complete", false);
+    assert_one_group("");
+}
+
+TEST_F(a_version_that_only_failed_members_had_names_them_even_after_a_rollback, NULL, tear_down)
+{
+    add_instances(2, "v4", "200", true);
+    add_instances(4, "v3", "300:complete", false);
+    assert_one_group("serf:version:customer-portal=v4");
+}
+
+TEST_F(a_version_that_the_survivors_have_missed_names_a_group, NULL, tear_down)
+{
+    add_instances(4, "v4", "200:complete", true);
+    add_instances(2, "v3", "100:complete", false);
+    assert_one_group("serf:version:customer-portal=v4");
+}
