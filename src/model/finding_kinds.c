@@ -152,6 +152,10 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
     [FINDING_TAGS_REJECTED] = {.name = "tags-rejected", .fix =
         "Upgrade every member to cserf 0.11.0 or later, or declare fewer services on each machine.",
         .properties = FINDING_IS_FROM_TAGS},
+    [FINDING_SEED_REFUSES] = {.name = "seed-refuses", .fix =
+        "Compare `serf keys -list` and `label` on both sides. After a key rotation, pods need the "
+        "new key in their Secret, and a restart. If that address belongs to another cluster, "
+        "remove it from `retry_join`."},
 };
 /* clang-format on */
 

@@ -419,6 +419,11 @@ struct foreign_seed {
 /* Iterates over those addresses. `position` starts at 0. Returns false after the last one. */
 bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct foreign_seed *seed);
 
+/* Iterates over the seed addresses that keep refusing this member (seed_refusals.h), with the time of
+ * the first refusal. `position` starts at 0. Returns false after the last one. */
+bool serf_next_refusing_seed(const struct serf *serf, uint32_t *position, struct endpoint *address,
+                             uint64_t *since);
+
 /* Iterates over the addresses that the seed nodes have resolved to in the background, up to
  * SNAPSHOT_SEEDS_MAX. `position` starts at 0. Returns false after the last one. */
 bool serf_next_seed_address(const struct serf *serf, uint32_t *position, struct endpoint *address);

@@ -228,6 +228,28 @@ def test_a_member_of_another_label_is_found(cluster):
     assert "has no label or that of another cluster" in wait_for(first, "label-differs")["what"]
 
 
+@pytest.mark.slow
+def test_members_that_start_with_an_old_key_report_their_seed_until_they_have_the_new_one(cluster):
+    machine = cluster.agent(OURS, "machine", f"-encrypt={KEYS[1]}", profile="local")
+    lone, *pods = (cluster.prepare(OURS, name, f"-encrypt={KEYS[0]}", f"-retry-join={machine.address}", profile="local")
+                   for name in ("lone", "pod-1", "pod-2"))
+    for pod, peer in zip(pods, reversed(pods)):
+        pod.extra.append(f"-retry-join={peer.address}")
+    for agent in lone, *pods:
+        agent.http = f"{agent.host}:{next_port()}"
+        agent.extra.append(f"-http-addr={agent.http}")
+        agent.start()
+    for pod in pods:
+        finding = wait_for(pod, "seed-refuses", 80)
+        assert machine.address in finding["what"] and "Secret" in finding["remedy"] and not finding["urgent"]
+    assert "keeps refusing" in " ".join(pods[0].run("status", "-all").stdout.split())
+    assert kinds(lone) - {"key-differs"} == {"alone"}
+    for step in "install", "use":
+        pods[0].cli("keys", f"-{step}={KEYS[1]}")
+    cluster.wait_status("machine", "alive", timeout_after(90), agents=pods)
+    wait_until(lambda: not any("seed-refuses" in kinds(pod) for pod in pods), "the finding has ended")
+
+
 def test_two_members_that_advertise_one_address_are_found(cluster):
     first = grow(cluster, "one")
     two = grow(cluster, "two", join=[first])

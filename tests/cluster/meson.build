@@ -29,6 +29,7 @@ foreach name : [
     'test_protection',
     'test_queries',
     'test_readiness',
+    'test_refusing_seeds',
     'test_rejoin',
     'test_replaced_seed',
     'test_restarts',

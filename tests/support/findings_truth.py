@@ -230,6 +230,7 @@ RULES = {
     "name-taken": Rule(each_member(has_duplicate_name), 20),
     "address-taken": Rule(each_member(has_shared_address), 15),
     "label-differs": Rule(meets_another_label, 125),
+    "seed-refuses": Rule(meets_another_label, 125),
     "foreign-seed": Rule(seed_address_is_foreign, RECONNECT_SECONDS),
     "alone": Rule(cannot_join, 35),
     "service-failing": Rule(on_members(NOT_READY, TERMINATING), 10),

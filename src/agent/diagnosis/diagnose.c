@@ -30,6 +30,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
         find_key_mismatches(input, findings);
     find_label_mismatches(input, findings);
     find_failed_join(input, findings);
+    find_refusing_seeds(input, findings);
     find_missing_members(input, findings);
     find_duplicate_names(input, findings);
     find_network_problems(input, findings);

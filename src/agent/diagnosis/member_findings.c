@@ -39,6 +39,21 @@ void find_failed_join(const struct diagnose_input *input, struct findings *findi
                      "This agent has not found its cluster");
 }
 
+void find_refusing_seeds(const struct diagnose_input *input, struct findings *findings)
+{
+    struct endpoint first, other;
+    uint64_t since;
+    uint32_t position = 0, others = 0;
+    if (findings->counts[FINDING_ALONE] > 0 ||
+        !serf_next_refusing_seed(input->serf, &position, &first, &since))
+        return;
+    while (serf_next_refusing_seed(input->serf, &position, &other, &(uint64_t){0}))
+        others++;
+    findings_add(findings, FINDING_SEED_REFUSES, false, unix_time_of(since), NO_MEMBERS,
+                 "The seed node at %s %s refusing this agent, so the cluster may be split",
+                 ENDPOINT_TEXT(&first), others > 0 ? "and at least one other keep" : "keeps");
+}
+
 void find_missing_members(const struct diagnose_input *input, struct findings *findings)
 {
     struct name_list missing = {0};

@@ -8,6 +8,9 @@
 /* Appends a finding if this agent is meant to be part of a cluster, but has not joined. */
 void find_failed_join(const struct diagnose_input *input, struct findings *findings);
 
+/* Call it after find_failed_join, whose finding already names the seed nodes of a lone agent. */
+void find_refusing_seeds(const struct diagnose_input *input, struct findings *findings);
+
 /* Appends the members that have not returned after a restart of the whole cluster. No member has
  * seen them fail, so only the snapshot knows of them. */
 void find_missing_members(const struct diagnose_input *input, struct findings *findings);

@@ -377,7 +377,10 @@ void join_push_pull_done(struct serf *serf, const struct effect *effect)
         fail_contact(serf, contact, effect->join.error);
         contact->code = effect->join.code;
         join->refused |= effect->join.refused;
-        join->rejected |= effect->join.refused && !effect->join.silent;
+        if (effect->join.refused && !effect->join.silent) {
+            join->rejected = true;
+            contact->rejected_at = serf->core.now;
+        }
     }
     start_contacts(serf, join);
     join_end_if_done(serf, join);

@@ -50,6 +50,7 @@ struct contact {
     enum contact_state state;
     char *error; /* owned; why it failed */
     enum error_code code;
+    uint64_t rejected_at; /* when the peer rejected the push/pull (see struct join), or 0 */
 };
 
 /* Called when a join has ended, just before it is freed. It may start other joins. */

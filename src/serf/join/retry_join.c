@@ -36,6 +36,9 @@ static const uint64_t watch_delay_min = 60 * NANOSECONDS_PER_S;
 static const uint64_t vacant_interval = 4 * NANOSECONDS_PER_S;
 static const uint64_t vacant_delay_min = 1 * NANOSECONDS_PER_S;
 
+/* The longest delay while a seed node has only just begun to refuse this member. */
+static const uint64_t unconfirmed_delay_max = 20 * NANOSECONDS_PER_S;
+
 /* The retry interval of a member that has no seeds, and only watches the addresses it joined. */
 static const uint64_t joined_interval = 30 * NANOSECONDS_PER_S;
 
@@ -87,6 +90,7 @@ static void stop(struct serf *serf)
 {
     timer_cancel(&serf->core.timers, &serf->retry_join.timer);
     free_addresses(&serf->retry_join.seeds);
+    serf->retry_join.refusing.count = 0;
     serf->retry_join.phase = RETRY_JOIN_OFF;
 }
 
@@ -214,11 +218,11 @@ static void begin_checking(struct serf *serf)
 }
 
 /* Returns how long a member that has peers waits until its next check. */
-static uint64_t watch_delay(struct serf *serf)
+static uint64_t watch_delay(struct serf *serf, bool vacant)
 {
     uint64_t members = core_other_live_count(&serf->core) + 1;
     /* Spread uniformly from the start, so that some member checks soon in a cluster of any size. */
-    if (serf->retry_join.vacant)
+    if (vacant)
         return vacant_delay_min + random_below(&serf->core.random, 2 * vacant_interval * members);
     uint64_t delay = watch_interval * members;
     if (delay < watch_delay_min)
@@ -226,13 +230,26 @@ static uint64_t watch_delay(struct serf *serf)
     return delay / 2 + random_below(&serf->core.random, delay + 1);
 }
 
+/* Backs off after refusals. If it may be this member that is locked out (seed_refusals.h), the
+ * backoff is limited, so that the report starts and ends on time. */
+static uint64_t next_check_delay(struct serf *serf)
+{
+    const struct retry_join_state *state = &serf->retry_join;
+    uint64_t delay = watch_delay(serf, state->vacant) << state->refusals;
+    if (state->refusing.count == 0)
+        return delay;
+    uint64_t limit = seed_refusals_any_unconfirmed(&state->refusing)
+                         ? half_jittered(serf, unconfirmed_delay_max)
+                         : watch_delay(serf, false);
+    return delay < limit ? delay : limit;
+}
+
 static void plan_watch_check(struct serf *serf)
 {
     assert(serf->retry_join.refusals <= REFUSALS_MAX);
     struct retry_join_state *state = &serf->retry_join;
     bool will_check = state->watch && (state->vacant || state->seeds.count > 0);
-    state->next_check =
-        will_check ? serf->core.now + (watch_delay(serf) << state->refusals) : UINT64_MAX;
+    state->next_check = will_check ? serf->core.now + next_check_delay(serf) : UINT64_MAX;
 }
 
 /* Wakes up for the next check, or earlier to notice that this member is alone. */
@@ -478,6 +495,8 @@ static void join_done(struct serf *serf, const struct join *join)
     struct retry_join_state *state = &serf->retry_join;
     if (state->in_flight > 0)
         state->in_flight--;
+    if (state->watch && state->phase != RETRY_JOIN_OFF && join->purpose != JOIN_LOOKUP)
+        seed_refusals_join_ended(serf, join);
     /* A join that hung may end after the phase has changed. Its result is then ignored. */
     if (join->purpose == JOIN_LOOKUP)
         seed_members_lookup_done(serf, join);

@@ -18,12 +18,13 @@
  * Watching. A member that is alone goes back to joining, forever. A member that has peers keeps
  * checking, less often in larger clusters, so that clusters that formed on the two sides of a
  * partition find each other. Checks are more frequent while a seed address may have no member, and
- * back off exponentially if a foreign node there refuses them. They run only if a label or a key
+ * back off exponentially if a foreign node has taken one over. They run only if a label or a key
  * keeps other clusters out, or the driver asks for them. Otherwise a stale address would one day
  * merge two unrelated clusters, and the more careful probes of seed_members.h take their place. */
 #ifndef SERF_RETRY_JOIN_H
 #define SERF_RETRY_JOIN_H
 
+#include "seed_refusals.h"
 #include "serf.h"
 #include "timer_heap.h"
 
@@ -82,6 +83,8 @@ struct retry_join_state {
     bool vacancy_logged;
     uint32_t answered_checks; /* consecutive checks in which no address failed */
     uint32_t refusals;        /* consecutive checks that a foreign node refused */
+
+    struct seed_refusals refusing; /* empty without `watch`, since only checks keep it current */
 };
 
 /* Implements serf_retry_join. */

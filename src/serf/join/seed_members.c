@@ -170,6 +170,14 @@ void seed_members_member_joined(struct serf *serf, uint32_t member)
     }
 }
 
+bool seed_members_has_met(const struct serf *serf, const struct endpoint *seed)
+{
+    for (uint32_t i = 0; i < serf->seed_members.count; i++)
+        if (endpoint_equal(&serf->seed_members.entries[i].known.seed, seed))
+            return serf->seed_members.entries[i].known.name != NULL;
+    return false;
+}
+
 bool seed_members_any_missing(const struct serf *serf)
 {
     for (uint32_t i = 0; i < serf->seed_members.count; i++)

@@ -68,6 +68,9 @@ void seed_members_note_responder(struct serf *serf, const struct endpoint *seed,
 /* Notes a member that has joined, in case it has a seed address. */
 void seed_members_member_joined(struct serf *serf, uint32_t member);
 
+/* Returns whether some member is remembered at this seed address. */
+bool seed_members_has_met(const struct serf *serf, const struct endpoint *seed);
+
 /* Returns whether the member that was last seen at some configured seed address is not live. */
 bool seed_members_any_missing(const struct serf *serf);
 

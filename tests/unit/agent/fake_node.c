@@ -487,6 +487,16 @@ bool serf_next_seed_address(const struct serf *serf, uint32_t *position, struct 
     return false;
 }
 
+bool serf_next_refusing_seed(const struct serf *serf, uint32_t *position, struct endpoint *address,
+                             uint64_t *since)
+{
+    (void)serf;
+    (void)position;
+    (void)address;
+    (void)since;
+    return false;
+}
+
 bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct foreign_seed *seed)
 {
     (void)serf;
