@@ -1,4 +1,4 @@
-"""A machine that `serf setup` takes into another cluster counts as new there, and one that returns to its own keeps its stamps."""
+"""A machine that `serf setup` takes into another cluster counts as new. One that returns to its own keeps its stamps."""
 
 import json
 
