@@ -24,6 +24,8 @@ json_t *status_groups_new(const json_t *entries, const char *subject, const char
     SCOPED(json_decrefp) json_t *index = json_object();
     json_t *groups = json_array(), *entry;
     size_t i;
+    if (json_array_size(entries) <= STATUS_UNGROUPED_MAX)
+        fields = NULL;
     json_array_foreach (entries, i, entry)
         if (fields && json_object_get(entry, subject))
             json_array_append(find_similar(index, entry, fields), entry);

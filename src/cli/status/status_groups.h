@@ -5,12 +5,13 @@
 
 #include <jansson.h>
 
-enum { STATUS_GROUP_SIZE_MIN = 4 }; /* fewer entries are easier to read one by one */
+/* A short list, or a few similar entries, are easier to read one by one. */
+enum { STATUS_UNGROUPED_MAX = 10, STATUS_GROUP_SIZE_MIN = 4 };
 
 /* Returns a new array of groups, which are arrays of the objects in `entries`. Those that have the
  * field `subject` and agree in all `fields`, a list that ends with NULL, form a group at the place of
  * the first, if there are at least STATUS_GROUP_SIZE_MIN. Every other entry is a group of its own, as
- * are all if `fields` is NULL. */
+ * are all if `fields` is NULL or there are at most STATUS_UNGROUPED_MAX. */
 json_t *status_groups_new(const json_t *entries, const char *subject, const char *const *fields);
 
 #endif

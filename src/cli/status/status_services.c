@@ -136,9 +136,8 @@ void status_write_services(const json_t *services, bool verbose, struct styled_t
 {
     static const char *const health[] = {"state",   "instances", "healthy",
                                          "members", "detail",    NULL};
-    bool is_grouped = !verbose && json_array_size(services) > STATUS_ROWS_MAX;
     SCOPED(json_decrefp)
-    json_t *groups = status_groups_new(services, "name", is_grouped ? health : NULL);
+    json_t *groups = status_groups_new(services, "name", verbose ? NULL : health);
     const json_t *group;
     size_t i, column = value_column(groups);
     json_array_foreach (groups, i, group) {

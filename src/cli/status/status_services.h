@@ -4,8 +4,8 @@
 
 #include "status_report.h"
 
-/* Writes every service of the report's array with its health and versions. If there are more than
- * STATUS_ROWS_MAX, those with the same health share a row, unless `verbose` is set. */
+/* Writes every service of the report's array with its health and versions. In a long list,
+ * those with the same health share a row, unless `verbose` is set. */
 void status_write_services(const json_t *services, bool verbose, struct styled_text *text);
 
 #endif

@@ -365,6 +365,12 @@ enum event_interest rpc_server_interest(const struct rpc_server *server,
     return INTEREST_NONE;
 }
 
+struct text_map rpc_server_refused_tags(const struct rpc_server *server)
+{
+    (void)server;
+    return (struct text_map){0};
+}
+
 /* The RPC server above accepts no connections, so the HTTP API has nothing to do. */
 
 struct api_server *api_server_new(const struct api_server_config *config, struct buffer *error)

@@ -5,8 +5,8 @@
 // as markup.
 
 const ROWS = 100, CHANGES = 60, SERVICES = 48, GROUPS = 48, GROUP_MARKS = 240;
-// Above ROW_SERVICES, a member's row counts its services. It takes SIMILAR entries to make a group.
-const ROW_SERVICES = 10, SIMILAR = 4;
+// In a list of more than UNGROUPED findings or services, at least SIMILAR entries make a group.
+const UNGROUPED = 10, SIMILAR = 4;
 const POLL_MS = 2000, SLOW_MS = 20000, STALE_MS = 7000, TIMEOUT_MS = 10000, STRIP_MS = 3600000;
 // The states of a member, worst first. Alive members can also be "unreachable", "unhealthy" or in "maintenance".
 const ORDER = {failed: 0, unreachable: 1, unhealthy: 2, maintenance: 3, leaving: 4, alive: 5, left: 6, none: 7};
@@ -252,7 +252,7 @@ const tagClass = (tag, value) => value !== "failing" ? "tag" : /^health$/i.test(
 function serviceChips({services}) {
   const chip = ({state}, name) => make("span", "service", mark(state, name + (STATE_TEXTS[state] ? " " + STATE_TEXTS[state] : "")));
   const each = list => list.map(service => chip(service, service.name));
-  if (services.length <= ROW_SERVICES) return each(services);
+  if (services.length <= UNGROUPED) return each(services);
   return [...groupBy(services, ({state}) => state).values()]
     .flatMap(list => list.length < SIMILAR ? each(list) : [chip(list[0], plural(list.length, "service"))]);
 }
@@ -398,7 +398,7 @@ function groupFindings(list) {
   const groups = groupBy(list, groupKey);
   return list.flatMap(finding => {
     const group = groups.get(groupKey(finding));
-    return !finding.service || group.length < SIMILAR ? [[finding]] : group[0] === finding ? [group] : [];
+    return list.length <= UNGROUPED || !finding.service || group.length < SIMILAR ? [[finding]] : group[0] === finding ? [group] : [];
   });
 }
 

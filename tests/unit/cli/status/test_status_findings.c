@@ -55,23 +55,22 @@ static const char *listing(json_t *findings, bool verbose, struct buffer *out)
     return buffer_text(out);
 }
 
-TEST(four_similar_findings_share_an_entry_that_hides_no_reason_and_nothing_urgent)
+TEST(only_a_long_list_is_grouped_and_no_group_hides_a_reason_or_an_urgent_finding)
 {
     SCOPED(json_decrefp) json_t *findings = json_array();
     BUFFER(out, 4096);
-    add_failing_check(findings, "a", "refused", false);
-    add_failing_check(findings, "b", "refused", false);
-    add_failing_check(findings, "c", "refused", false);
-    const char *separate = "a: refused\n  Fix it.\nb: refused\n  Fix it.\nc: refused\n  Fix it.\n";
+    for (char name[] = "a"; name[0] <= 'i'; name[0]++)
+        add_failing_check(findings, name, "refused", false);
+    add_failing_check(findings, "j", "timeout", false);
+    const char *separate = "a: refused\n  Fix it.\nb: refused\n  Fix it.\n";
     assert_starts_with(listing(findings, false, &out), separate);
-    add_failing_check(findings, "d", "timeout", false);
-    add_failing_check(findings, "e", "refused", true);
+    add_failing_check(findings, "k", "refused", true);
     assert_string_equal(listing(findings, false, &out),
                         "a: refused\n"
-                        "d: timeout\n"
-                        "  2 similar findings (see -verbose): b, c\n"
+                        "j: timeout\n"
+                        "  8 similar findings (see -verbose): b, c, d and 5 more\n"
                         "  Fix it.\n"
-                        "e: refused\n"
+                        "k: refused\n"
                         "  Fix it.\n"
                         "\n");
     assert_starts_with(listing(findings, true, &out), separate);
