@@ -102,8 +102,6 @@ def milliseconds_to_each(sender: socket.socket, request: bytes, watchers: list[s
                 if report in waiting[descriptor].recv(READ_SIZE):
                     times.append((time.monotonic() - start) * 1e3)
                     ready.unregister(waiting.pop(descriptor))
-    answer = sender.recv(READ_SIZE)
-    assert answer.startswith(b"HTTP/1.1 2"), f"a change of health was refused: {answer!r}"
     return times
 
 
@@ -114,6 +112,8 @@ def change_health(registry: Registry, members: int, changes: int) -> list[float]
         due, recovers = time.monotonic() + CHANGE_INTERVAL_SECONDS, change % 2 == 1
         with registry.connect(change // 2 % members) as sender, registry.watchers(members - recovers) as watchers:
             times += milliseconds_to_each(sender, registry.request(recovers), watchers, registry.report(recovers))
+            answer = sender.recv(READ_SIZE)
+            assert answer.startswith(b"HTTP/1.1 2"), f"a change of health was refused: {answer!r}"
         time.sleep(max(0, due - time.monotonic()))
     return times
 

@@ -23,6 +23,7 @@ import old_cluster_rows
 import region_rows
 import request_rows
 import rpc_rows
+import site_rows
 from traffic import (PEER_PORT, Traffic, address_of, exchange, exchange_of, exchange_of_sources,
                      handshake)
 
@@ -75,6 +76,7 @@ class Scale:
     single_events: int = 20
     api_events: int = 100
     health_changes: int = 60
+    drains: int = 20
     failover_machines: int = 12
     failover_rounds: int = 2
     failover_crashes: int = 5  # a majority must remain
@@ -95,7 +97,7 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               single_events=5, api_events=10, dns_queries=1_000, quiet_seconds=2,
               health_changes=6, region_members=12, region_events=40, failover_machines=3,
               failover_rounds=1, failover_crashes=1, request_machines=3, request_faults=1,
-              request_runs=2)
+              request_runs=2, drains=3)
 
 
 def median_of_both(bench, runs, measure):
@@ -585,6 +587,7 @@ SCENARIOS = {
     "api": api_rows.api_rows,
     "latency": latency_rows.latency_rows,
     "health": health_rows.health_rows,
+    "sites": site_rows.site_rows,
     "failover": failover_rows.failover_rows,
     "requests": request_rows.request_rows,
     "ports": failover_rows.port_rows,
