@@ -129,6 +129,15 @@ def test_a_listener_behind_a_firewall_fails_until_a_connection_succeeds(cluster)
     wait_states(agent, db="passing")
 
 
+def test_a_web_server_fails_once_a_firewall_closes_its_published_address(cluster):
+    require_nft()
+    web = service(cluster, strict=True)
+    agent = start(cluster, web=web)
+    wait_states(agent, web="passing")
+    with firewall("web", f"ip daddr {PUBLISHED} tcp dport {web['port']} reject with tcp reset"):
+        wait_states(agent, web="failing")
+
+
 def test_a_service_that_is_down_is_not_told_to_listen_elsewhere(cluster):
     agent = start(cluster, web=service(cluster, [], strict=True))
     wait_until(lambda: len(agent.log_lines("agent: Check .*of service web is failing")) >= 2, "both checks have failed")

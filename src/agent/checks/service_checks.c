@@ -255,9 +255,25 @@ static struct endpoint published_address(const struct check *check)
     return address;
 }
 
+static bool has_http_check_on_port(const struct check *check)
+{
+    const struct checks *checks = check->checks;
+    for (size_t i = 0; i < checks->catalog.check_count; i++) {
+        const struct check_spec *spec = &checks->catalog.checks[i].spec;
+        if ((spec->kind == CHECK_HTTP || spec->kind == CHECK_HTTPS) &&
+            spec->port == check->spec->port &&
+            belongs_to(&checks->statuses[i], check->status->service))
+            return true;
+    }
+    return false;
+}
+
+/* A web server does not mind unused connections, and only they reveal a new firewall rule. */
 static bool is_address_proven(struct check *check)
 {
     const struct checks_config *config = &check->checks->config;
+    if (has_http_check_on_port(check))
+        return false;
     return address_proof_renew(&check->address_proof, published_address(check),
                                config->addresses(config->context).bound);
 }
