@@ -170,8 +170,7 @@ def test_the_status_names_a_site_whose_page_fails_on_one_of_two_healthy_instance
     for _ in range(4):
         assert "error: 500" in site.lb.run("check-site billing.example /health").stderr
     site.lb.must("sudo serf wait -service=billing-api -alive=2")
-    wait_status(site.visitor, 2, "Check billing-api of service caddy is failing")
-    print(site.lb.run("sudo serf status; sudo serf status -all").stdout)
+    wait_status(site.visitor, 2, 'Check "billing-api" of service caddy is failing')
     site.webs[1].must(f"sudo /srv/billing-api/release {RELEASE}")
     wait_status(site.visitor, 0)
 
@@ -192,7 +191,6 @@ def test_a_maintenance_page_replaces_one_site_and_raises_no_alarm(site):
 def test_the_shutdown_of_the_only_proxy_is_urgent_until_the_sites_are_back(site):
     site.lb.power_off()
     wait_status(site.visitor, 2, "lb-1 left the cluster")
-    print(site.visitor.run("sudo serf status -all").stdout)
     site.lb.boot()
     wait_status(site.visitor, 0)
     for name in SITES:
@@ -207,7 +205,8 @@ def test_only_the_cdn_can_name_the_visitor(site):
     configure_caddy(site.lb, sites)
     for machine, address in zip(site.webs, ("192.0.2.7", "10.0.0.3")):
         assert f"x-forwarded-for: {address}\n" in machine.must(
-            "curl -f --resolve portal.example:443:10.0.0.1 -H 'X-Forwarded-For: 203.0.113.6, 192.0.2.7' https://portal.example/headers")
+            "curl -f --resolve portal.example:443:10.0.0.1 "
+            "-H 'X-Forwarded-For: 203.0.113.6, 192.0.2.7' https://portal.example/headers")
 
 
 def test_the_standby_gets_certificates_and_takes_over_from_a_broken_proxy_or_a_dead_machine(site):
