@@ -10,15 +10,17 @@ import pytest
 from agents import REPOSITORY, timeout_after
 from machine import USER, booted, on_each
 from manual import code_block
+from previous import RELEASE_0_9, previous_package
 from proxy_machines import add_instance, past_findings, wait_status, write_certificate
 from setup_steps import form_cluster
-from walkthrough import ADDRESSES, Site, no_request_fails
+from walkthrough import ADDRESSES, Site, no_request_fails, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
 UNPACKED = {path.parent.name: path.parent for path in REPOSITORY.glob("build/haproxy*/*/haproxy")}
 CONFIG = "/var/lib/serf-proxy/web.cfg"
 WORKER = "$(pgrep -n -P $(systemctl show --value -p MainPID serf-proxy@web))"
+GET_AND_POST = "curl -fsS http://10.0.0.1/ --next -fsS -d order=1 http://10.0.0.1/"  # The POST takes the relay.
 EVERY_VERSION = pytest.mark.parametrize("lb", ["installed", *sorted({"experimental", *UNPACKED})], indirect=True)
 
 
@@ -240,6 +242,62 @@ def test_a_running_proxy_takes_a_cdns_list_and_the_manuals_edited_template_and_s
         lb.must("curl -fi http://10.0.0.1/ >answer; ! grep -i x-edited answer")
 
 
+def install_unchecked(lb, template):
+    """Replaces the proxy's own template as the setup of 0.10.0 would."""
+    for copy in lb.must("sudo find /etc/serf /var/lib/serf-setup -name '*proxy-web.tmpl'").split():
+        lb.must(f"sudo cp {template} {copy}")
+    lb.must("sudo systemctl restart serf-proxy-render@web")
+    lb.wait("test -e /run/serf-proxy-render/web/status")
+
+
+def test_the_relay_follows_a_change_of_the_user(lb):
+    lb.must("serf setup proxy -print web | sed 's/user haproxy/user nobody/' >other")
+    for options in ("", "-template=other", ""):
+        set_up(lb, options)
+        lb.must(GET_AND_POST)
+
+
+@EVERY_VERSION
+@pytest.mark.parametrize("edit", [r"s/^global$/&\n\tchroot \/var\/lib\/haproxy/", "/unix-bind/d"], ids=["chroot", "no owner"])
+def test_a_template_that_cuts_off_the_relay_is_refused_and_is_reported_if_already_installed(lb, edit):
+    lb.must(f"serf setup proxy -print web | tee good | sed '{edit}' >bad")
+    set_up(lb, "-template=good")
+    assert "POST requests would fail" in refusal(lb, "proxy -template=bad web")
+    lb.must(GET_AND_POST)
+    install_unchecked(lb, "bad")
+    lb.must("sudo systemctl restart serf-proxy@web")
+    assert "error: 503" in lb.run(GET_AND_POST).stderr
+    wait_status(lb, 2, "cannot connect to its own relay")
+    set_up(lb, "-template=good")
+    lb.must(GET_AND_POST)
+
+
+def test_a_copy_of_the_rendered_file_is_refused_and_other_fixed_servers_get_a_warning(lb):
+    set_up(lb)
+    lb.must(f"cp {CONFIG} copy && head -n -4 copy >trimmed && sed 's/server web-/server fixed/; s/:[12] / /' trimmed >fixed")
+    with no_request_fails():
+        for name in (CONFIG, "copy", "trimmed"):
+            assert "copy of a rendered configuration" in refusal(lb, f"proxy -template={name} web")
+        assert "Warning: the template has no {{each}} block" in set_up(lb, "-template=fixed")
+        assert "Warning" not in set_up(lb)
+
+
+def test_a_proxy_that_already_has_a_rendered_file_as_its_template_can_return_to_the_shipped_one(lb):
+    lb.must("serf setup proxy -print web >good")
+    set_up(lb, "-template=good")
+    install_unchecked(lb, CONFIG)
+    set_up(lb)
+    lb.must("curl -f http://10.0.0.1/")
+
+
+def test_the_manuals_maintenance_page_replaces_the_site(lb):
+    rule = re.search("`(http-request return .*?)`", passage("haproxy.md", "Customize the template"))[1]
+    lb.write("/srv/maintenance.html", page := "<p>Back soon.\n".ljust(15000))
+    lb.write("/srv/closed.tmpl", lb.must("serf setup proxy -print web").replace("default_backend", f"{rule}\ndefault_backend", 1))
+    set_up(lb, "-template=/srv/closed.tmpl")
+    assert lb.must("curl -w %{http_code} -d order=1 http://10.0.0.1/cart") == page + "503"
+
+
 def test_a_proxy_without_instances_is_reported_and_can_drop_an_option(lb):
     for options in ("-listen=81 -sticky", "-listen=81"):
         lb.must(f"sudo serf setup proxy {options} api")
@@ -259,10 +317,8 @@ def test_a_machine_that_boots_alone_serves_its_own_instance_before_it_has_given_
     lb.must("sudo serf setup service -remove web")
 
 
-def test_a_proxy_of_the_last_release_is_watched_after_the_upgrade_and_survives_a_rollback(site, lb):
-    released = next(REPOSITORY.glob("build/released-packages/cserf_*.deb"), None)
-    if not released:
-        pytest.skip("the packages of the last release are missing: tools/build-released packages")
+def test_a_proxy_of_0_9_is_watched_after_the_upgrade_and_survives_a_rollback(site, lb):
+    released = previous_package(RELEASE_0_9)
     shutil.copy(released, lb.root / "home" / USER / "released.deb")
     lb.must("sudo dpkg -i released.deb && sudo serf wait -service=web -alive=2")
     set_up(lb)

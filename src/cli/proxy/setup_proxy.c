@@ -146,9 +146,17 @@ static bool plan_proxy(struct setup *setup, const char *template)
     return plan_options(setup);
 }
 
-/* An HAProxy that moves to another address is stopped first. If the move fails, it is resumed once the
- * old configuration has been rendered again. */
-static bool stop_for_move(struct machine_change *change, const char *name)
+static bool needs_restart(const struct proxy_spec *spec, struct span template)
+{
+    BUFFER(configuration, RENDERED_SIZE_MAX);
+    if (!runs_with(spec->service, FORMATTED("=%s", LISTEN_TEXT(&spec->listen))))
+        return true;
+    return file_read(PROXY_CONFIG_FILE(spec->service), &configuration, IGNORED_ERROR) &&
+           template_needs_restart(template, buffer_span(&configuration));
+}
+
+/* If the change fails, HAProxy is resumed once the old configuration has been rendered again. */
+static bool stop_for_restart(struct machine_change *change, const char *name)
 {
     const char *resume =
         FORMATTED("timeout 60 sh -c 'until [ -e %s ]; do sleep 0.1; done'; systemctl start %s",
@@ -169,17 +177,17 @@ static bool check_listening(struct setup *setup)
 }
 
 /* The renderer reloads a running HAProxy. */
-static bool start_proxy(struct setup *setup, bool moves)
+static bool start_proxy(struct setup *setup, bool restarts)
 {
     struct machine_change *change = &setup->change;
     const char *name = setup->options->name;
     bool is_new = access(PROXY_OPTIONS_FILE(name), F_OK) != 0;
     bool changed = change_is_planned(change, PROXY_OPTIONS_FILE(name)) ||
                    change_is_planned(change, PROXY_OWN_TEMPLATE_FILE(name));
-    bool must_stop = changed && moves && is_directory(PROXY_DIRECTORY(name));
+    bool must_stop = changed && restarts && is_directory(PROXY_DIRECTORY(name));
     if (is_new && !change_run(change, NULL, REMOVE_STATE(name)))
         return false;
-    if (must_stop && !stop_for_move(change, name))
+    if (must_stop && !stop_for_restart(change, name))
         return false;
     if (!change_apply(change))
         return false;
@@ -288,7 +296,6 @@ static bool add_proxy(struct setup *setup)
 {
     const struct proxy_spec *spec = &setup->options->proxy;
     const char *name = spec->service;
-    bool moves = !runs_with(name, FORMATTED("=%s", LISTEN_TEXT(&spec->listen)));
     struct proxy_report report;
     BUFFER(template, TEMPLATE_SIZE_MAX);
     BUFFER(problem, CLI_ERROR_SIZE_MAX);
@@ -300,7 +307,7 @@ static bool add_proxy(struct setup *setup)
         return false;
     if (!check_address(setup))
         return false;
-    if (!start_proxy(setup, moves))
+    if (!start_proxy(setup, needs_restart(spec, buffer_span(&template))))
         return false;
     if (!inspect_proxy(setup, &report))
         return false;

@@ -132,16 +132,23 @@ static bool find_uid(struct span user, struct buffer *uid)
     return system_capture("id -u -- \"$(cat /dev/stdin)\"", user, uid);
 }
 
-static bool locks_out_workers(const struct relay_settings *settings)
+static bool locks_out(const struct relay_settings *relay, struct span user)
 {
-    BUFFER(user, SYSTEM_OUTPUT_SIZE_MAX);
+    BUFFER(uid, SYSTEM_OUTPUT_SIZE_MAX);
     BUFFER(owner, SYSTEM_OUTPUT_SIZE_MAX);
-    if (!settings->is_private || !find_uid(settings->user, &user) ||
-        !find_uid(settings->owner.size > 0 ? settings->owner : settings->default_owner, &owner))
+    if (!relay->is_private || !find_uid(user, &uid) ||
+        !find_uid(relay->owner.size > 0 ? relay->owner : relay->default_owner, &owner))
         return false;
-    return !span_equal_text(buffer_span(&user), "0") &&
-           !span_equal(buffer_span(&user), buffer_span(&owner));
+    return !span_equal_text(buffer_span(&uid), "0") &&
+           !span_equal(buffer_span(&uid), buffer_span(&owner));
 }
+
+static bool uses_shipped_relay(const struct relay_settings *relay)
+{
+    return relay->is_used && relay->has_shipped_server && !relay->is_moved;
+}
+
+/* --- the rules --- */
 
 bool template_check_mistakes(struct span template, struct buffer *error)
 {
@@ -150,14 +157,24 @@ bool template_check_mistakes(struct span template, struct buffer *error)
         return buffer_refuse(error, "it is a copy of a rendered configuration, which follows "
                                     "neither drains nor new instances; start from the output of "
                                     "-print");
-    if (!relay.is_used || !relay.has_shipped_server || relay.is_moved)
+    if (!uses_shipped_relay(&relay))
         return true;
     if (relay.root.size > 0 && !span_equal_text(relay.root, "/"))
         return buffer_refuse(error, "chroot hides the relay's socket from HAProxy, so most POST "
                                     "requests would fail; remove that line");
-    if (locks_out_workers(&relay))
+    if (locks_out(&relay, relay.user))
         return buffer_refuse(error,
                              "HAProxy's user does not own the relay's socket, so most POST "
                              "requests would fail; name the same user in \"unix-bind user\"");
     return true;
+}
+
+bool template_needs_restart(struct span template, struct span configuration)
+{
+    const struct relay_settings before = read_relay_settings(configuration);
+    const struct relay_settings after = read_relay_settings(template);
+    size_t stats_sockets = 0;
+    for (struct directive line; take_directive(&configuration, &line);)
+        stats_sockets += is_stats_socket_of_units(line);
+    return stats_sockets > 1 || (uses_shipped_relay(&after) && locks_out(&before, after.user));
 }

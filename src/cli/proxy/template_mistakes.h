@@ -13,4 +13,9 @@ bool template_check_mistakes(struct span template, struct buffer *error);
 /* Returns whether HAProxy gets any servers from discovery, through a block or through DNS. */
 bool template_follows_discovery(struct span template);
 
+/* Returns whether a reload cannot take HAProxy from its `configuration` to the template. A reload
+ * inherits the Unix sockets, so the relay keeps its owner, and of two stats sockets at one path, the
+ * wrong one can survive. */
+bool template_needs_restart(struct span template, struct span configuration);
+
 #endif
