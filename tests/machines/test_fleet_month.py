@@ -1,0 +1,185 @@
+"""An autoscaled group lives through a month's events, in an order that MONTH_SEED decides, and visitors judge the result."""
+
+import contextlib
+import os
+import random
+import time
+
+import pytest
+
+from agents import timeout_after, wait_until
+from autoscaling_group import LAUNCH_S, empty_group, finish_pipeline, installed_version
+from machine import on_each
+from steady_requests import HttpClient, SteadyRequests
+
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
+
+SEED = int(os.environ.get("MONTH_SEED", "1"))
+
+
+class Month:
+    def __init__(self, group, requests, seed):
+        self.group, self.requests, self.random = group, requests, random.Random(seed)
+        self.current = None
+        self.retried = False  # whether the last pipeline needed its second attempt
+        self.obsolete_since = {}  # by version, as time.monotonic()
+
+    def new_version(self):
+        return self.random.randbytes(20).hex()
+
+    def grow_to(self, size):
+        self.group.launch(max(0, size - len(self.group.running)))
+        self.group.wait_serving()
+
+    def some(self, count, machines=None):
+        return self.random.sample(machines or self.group.running, count)
+
+    @contextlib.contextmanager
+    def deploying(self):
+        """Runs the pipeline for a good release while the block runs. Yields a function that waits for a number of machines
+        to have had their turn, and returns those."""
+        version = self.new_version()
+        pipeline = self.group.start_pipeline(version)
+
+        def after_turns(count):
+            def updated():
+                assert pipeline.poll() is None, pipeline.stdout.read()
+                machines = [machine for machine in self.group.running if self.has_answered(machine, version)]
+                return len(machines) >= count and machines
+            return wait_until(updated, f"{count} machines serve {version}", LAUNCH_S)
+        yield after_turns
+        self.retried = "Error" in finish_pipeline(pipeline)
+        self.obsolete_since[self.current], self.current = time.monotonic(), version
+
+    def deploy(self):
+        with self.deploying():
+            pass
+        assert not self.retried
+
+    def has_answered(self, machine, version, first=0):
+        return f"{version} {machine.name}" in {result.body for result in self.requests.results[first:]}
+
+    def lose(self, machines):
+        with self.requests.paused():  # A request that is in flight would be lost with its machine.
+            self.group.lose(machines)
+
+    def wait_for_answers(self, machines):
+        first = len(self.requests.results)
+        for machine in machines:
+            wait_until(lambda: self.has_answered(machine, self.current, first), f"{machine.name} serves {self.current}", LAUNCH_S)
+
+    def check_the_site(self):
+        self.group.wait_serving()
+        self.wait_for_answers(self.group.running)
+        self.check_the_answers()
+
+    def check_the_answers(self):
+        assert not [result for result in list(self.requests.results)
+                    if result.started > self.obsolete_since.get(result.body.partition(" ")[0], result.started)]
+        assert not self.requests.errors()
+
+    def check_the_nightly_job(self):
+        outputs = on_each(self.group.running,
+                          lambda machine: machine.must("sudo serf run -if-owner -service=web report -- echo reported"))
+        assert "".join(outputs).count("reported") == 1
+
+    # --- the episodes; each finds and leaves at least two machines ---
+
+    def scale_out_by_eight(self):
+        self.group.launch(8)
+
+    def scale_in_during_a_deploy(self):
+        self.grow_to(6)
+        with self.deploying() as after_turns:
+            self.group.terminate(after_turns(len(self.group.running) // 2)[:len(self.group.running) // 2])
+        assert not self.retried
+
+    def lose_two_machines(self):
+        self.grow_to(4)
+        self.lose(self.some(2))
+
+    def scale_out_during_a_deploy(self):
+        with self.deploying() as after_turns:
+            after_turns(1)
+            self.group.launch(2)
+        assert not self.retried
+
+    def scale_out_after_a_bad_release_and_roll_back(self):
+        bad = self.new_version()
+        finish_pipeline(self.group.start_pipeline(bad, "raise SystemExit(1)"), status=1)
+        self.wait_for_answers(self.group.launch(1))
+        assert list(map(installed_version, self.group.running)).count(bad) == 1
+        self.group.release(self.current)
+
+    def lose_most_machines_and_fail_a_download(self):
+        self.grow_to(6)
+        self.lose(self.some(4))
+        self.group.storage.outages += ["web-current", f"web-{self.current}.tar.gz"]
+        self.group.launch(1)
+
+    def deploy_and_scale_out(self):
+        self.deploy()
+        self.group.launch(2)
+
+    def lose_a_machine_during_a_deploy(self):
+        self.grow_to(4)
+        with self.deploying() as after_turns:
+            self.lose(self.some(1, after_turns(2)))
+
+    def replace_all_machines(self):
+        old = list(self.group.running)
+        self.grow_to(len(old) + 4)
+        self.group.terminate(old)
+
+    def scale_out_under_overload(self):
+        old = list(self.group.running)
+        on_each(old, lambda machine: machine.must("sudo touch /run/overloaded"))
+        self.group.lb.wait("! sudo serf services web", timeout_after(20))
+        self.wait_for_answers(self.group.launch(2))
+        on_each(old, lambda machine: machine.must("sudo rm /run/overloaded"))
+
+    def release_to_an_empty_group(self):
+        with self.requests.paused():
+            self.group.terminate(self.group.running)
+            self.deploy()
+            self.grow_to(3)
+
+    def start_machines_that_missed_a_deploy(self):
+        self.grow_to(6)
+        stopped = self.group.stop(self.some(4))
+        self.deploy()
+        self.group.storage.outages.append(f"web-{self.current}.tar.gz")
+        self.group.start(stopped)
+
+    def start_machines_during_a_deploy(self):
+        self.grow_to(4)
+        stopped = self.group.stop(self.some(2))
+        with self.deploying() as after_turns:
+            after_turns(1)
+            self.group.start(stopped)
+        assert not self.retried
+
+    EPISODES = (scale_out_by_eight, scale_in_during_a_deploy, lose_two_machines, scale_out_during_a_deploy,
+                scale_out_after_a_bad_release_and_roll_back, lose_most_machines_and_fail_a_download, deploy_and_scale_out,
+                lose_a_machine_during_a_deploy, replace_all_machines, scale_out_under_overload, release_to_an_empty_group,
+                deploy, start_machines_that_missed_a_deploy, start_machines_during_a_deploy)
+
+
+def test_no_visitor_gets_an_obsolete_release_and_all_machines_serve(tmp_path_factory, private_network, record_property):
+    directory = tmp_path_factory.mktemp("machines")
+    with empty_group(directory) as group, contextlib.closing(HttpClient(group.lb.address, 80)) as client:
+        # These only shorten the month: the verification of each deploy, and the wait for the bad release to start.
+        group.storage.files["install-web"] += b"""echo '{"check_interval": "3s"}' >/etc/serf/checks.json\n"""
+        group.cloud_config = group.cloud_config.replace("-catch-up", "-catch-up -wait=20s")
+        month = Month(group, SteadyRequests(client, 20, SEED), SEED)
+        episodes = month.random.sample(Month.EPISODES, len(Month.EPISODES))
+        month.deploy()
+        month.grow_to(2)
+        with month.requests:
+            for episode in (Month.deploy, *episodes):
+                print(f"=== {time.strftime('%X')}: {episode.__name__}, from {len(group.running)} machines, with the seed {SEED}")
+                episode(month)
+                month.check_the_site()
+                month.check_the_nightly_job()
+        month.check_the_answers()
+        record_property("requests", len(month.requests.results))
