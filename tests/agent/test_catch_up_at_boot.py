@@ -74,6 +74,17 @@ def test_the_mark_of_a_failed_member_is_not_installed(cluster, fleet):
     assert "gave up waiting for a healthy instance" in refusal(b) and b.releases() == ["v0"]
 
 
+def test_an_earlier_live_mark_does_not_vouch_for_that_of_a_failed_member(fleet):
+    a, b = fleet.start("ab")
+    fleet.miss(a)
+    c = Machine(fleet, "c").boot()
+    fleet.wait(healthy="b", outdated="ac")
+    a.installed.write_text("status-503")
+    b.crash()
+    fleet.wait(healthy="c")
+    assert "Skipped c" in fleet.deploy("-catch-up", "-node=c").stdout and c.releases() == ["v0"]
+
+
 def test_a_returning_instance_waits_for_a_healthy_peer(fleet):
     a, b = fleet.start("ab")
     fleet.miss(b)

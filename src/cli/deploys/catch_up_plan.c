@@ -97,7 +97,8 @@ static bool survey_instances(struct catch_up_plan *plan, const struct rolling_qu
 static bool has_live_mark(const struct catch_up_plan *plan)
 {
     for (size_t i = 0; i < plan->survey.count; i++)
-        if (plan->instances[i].complete && is_alive(plan, i))
+        if (plan->instances[i].complete && plan->instances[i].stamp == plan->stamp &&
+            is_alive(plan, i))
             return true;
     return false;
 }
