@@ -1,5 +1,6 @@
 """`serf deploy -catch-up -no-skip -node=SELF`, which every machine of an autoscaled group runs at boot (docs/guarantees.md)."""
 
+import json
 import signal
 import string
 
@@ -118,6 +119,24 @@ def test_a_later_deploy_that_comes_into_view_during_the_turn_is_installed_too(fl
     b.installed.write_text("v2")
     finish(command)
     assert c.releases() == ["v0", "v1", "v2"]
+
+
+@pytest.mark.parametrize("drained", [False, True])
+def test_the_result_includes_the_instances_of_an_earlier_pass(fleet, drained):
+    a, b, d = fleet.start("abd")
+    d.shut_down()
+    fleet.miss(b)
+    d.boot()
+    c = Machine(fleet, "c").boot()
+    fleet.wait(healthy="a", outdated="bcd")
+    a.installed.write_text("status-503")
+    fleet.wait(healthy="bd", outdated="c")
+    if drained:
+        b.agent.cli("maint", "-enable")
+    done = fleet.deploy("-catch-up", "-no-skip", "-format=json", status=int(drained))
+    assert done.stderr.count("The last complete version") == 2 and c.releases() == ["v0", "v2"]
+    assert json.loads(done.stdout)["Done"] == (["c"] if drained else ["b", "c", "d"])
+    assert ("Error: the deploy stopped: b is in maintenance" in done.stderr) == drained
 
 
 # --- several at once ---

@@ -142,14 +142,17 @@ static bool deploy_to_targets(const struct catch_up_plan *plan, struct rolling_q
     return client && rolling_query_run(&rolling, rollout, client, error);
 }
 
-static void reset_rollout(struct rollout *rollout)
+/* Moves the results of `rollout` into `total`, and leaves it ready for another attempt. */
+static bool collect_results(struct rollout *total, struct rollout *rollout, struct buffer *error)
 {
-    const struct rollout_options options = rollout->options;
-    rollout_fini(rollout);
-    *rollout = (struct rollout){.options = options};
+    if (!rollout_add_results(rollout, total))
+        return buffer_refuse(error, "out of memory");
+    rollout_fini(total);
+    *total = *rollout;
+    *rollout = (struct rollout){.options = total->options};
+    return true;
 }
 
-/* Replaces `rollout` only if there is something to deploy, so that an earlier result is kept. */
 static bool attempt(const struct rolling_query *rolling, struct rollout *rollout,
                     struct rpc_client *client, struct buffer *error)
 {
@@ -166,20 +169,21 @@ static bool attempt(const struct rolling_query *rolling, struct rollout *rollout
             error,
             "no reachable instance knows the last complete version; run \"serf deploy %s VERSION\"",
             rolling->service);
-    reset_rollout(rollout);
     rollout->options.inherited_stamp = plan.stamp;
     return deploy_to_targets(&plan, *rolling, rollout, error);
 }
 
 static bool attempt_until_undisturbed(const struct rolling_query *rolling, struct rollout *rollout,
-                                      struct rpc_client *client, struct buffer *error)
+                                      struct rollout *total, struct rpc_client *client,
+                                      struct buffer *error)
 {
     while (!attempt(rolling, rollout, client, error)) {
         if (rollout->status != ROLLOUT_SUPERSEDED)
             return false;
         fputs("Giving way to another rollout\n", stderr);
         buffer_reset(error);
-        reset_rollout(rollout);
+        if (!collect_results(total, rollout, error))
+            return false;
         if (!pause_unless_stopped((int)(rollout->options.id % BACKOFF_MAX_MS), error))
             return false;
     }
@@ -202,10 +206,11 @@ static bool have_taken_the_stamp(const struct rollout *rollout, struct buffer *e
 
 /* A rollout's success is not enough for -no-skip. A later deploy may have come into view meanwhile,
  * and an instance that had no healthy peer may have one now. */
-bool catch_up_run(const struct rolling_query *rolling, struct rollout *rollout,
-                  struct rpc_client *client, struct buffer *error)
+static bool attempt_until_current(const struct rolling_query *rolling, struct rollout *rollout,
+                                  struct rollout *total, struct rpc_client *client,
+                                  struct buffer *error)
 {
-    while (attempt_until_undisturbed(rolling, rollout, client, error)) {
+    while (attempt_until_undisturbed(rolling, rollout, total, client, error)) {
         SCOPED(catch_up_plan_fini) struct catch_up_plan plan = {0};
         if (!rollout->options.no_skip || rollout->turns == 0)
             return true;
@@ -216,6 +221,18 @@ bool catch_up_run(const struct rolling_query *rolling, struct rollout *rollout,
             return true;
         if (!have_taken_the_stamp(rollout, error))
             return false;
+        if (!collect_results(total, rollout, error))
+            return false;
     }
     return false;
+}
+
+bool catch_up_run(const struct rolling_query *rolling, struct rollout *rollout,
+                  struct rpc_client *client, struct buffer *error)
+{
+    SCOPED(rollout_fini) struct rollout earlier = {0};
+    bool has_succeeded = attempt_until_current(rolling, rollout, &earlier, client, error);
+    if (!rollout_add_results(rollout, &earlier))
+        return buffer_refuse(error, "out of memory");
+    return has_succeeded;
 }

@@ -15,7 +15,8 @@ bool catch_up_await_cluster(struct rpc_client *client, uint64_t timeout, struct 
 
 /* Like rolling_query_run, but chooses the query's payload, and narrows its selection. If there is
  * nothing to do, it succeeds and leaves the rollout empty. With -no-skip, it succeeds only if no
- * selected instance on a live member lacks the last complete deploy. */
+ * selected instance on a live member lacks the last complete deploy. That can take several
+ * attempts, whose results are combined in `rollout` (see rollout_add_results). */
 bool catch_up_run(const struct rolling_query *rolling, struct rollout *rollout,
                   struct rpc_client *client, struct buffer *error);
 

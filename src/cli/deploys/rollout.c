@@ -110,6 +110,26 @@ size_t rollout_count(const struct rollout *rollout, enum instance_outcome outcom
     return count;
 }
 
+bool rollout_add_results(struct rollout *rollout, const struct rollout *earlier)
+{
+    size_t position;
+    rollout->turns += earlier->turns;
+    for (size_t i = 0; i < earlier->count; i++) {
+        const struct rollout_instance *done = earlier->instances[i];
+        if (rollout_outcome(earlier, done) != OUTCOME_DONE)
+            continue;
+        if (!rollout_list(rollout, done->name, done->view))
+            return false;
+        struct rollout_instance *instance = find(rollout, done->name, &position);
+        if (instance->phase != TURN_PENDING)
+            continue;
+        instance->phase = TURN_VERIFIED;
+        if (instance == rollout->subject)
+            rollout->subject = NULL;
+    }
+    return true;
+}
+
 /* The first reason to end is final, but other instances can be found to have failed as well. */
 static void set_status(struct rollout *rollout, enum rollout_status status,
                        struct rollout_instance *subject)

@@ -272,4 +272,8 @@ enum instance_outcome rollout_outcome(const struct rollout *rollout,
                                       const struct rollout_instance *instance);
 size_t rollout_count(const struct rollout *rollout, enum instance_outcome outcome);
 
+/* Adds the turns of `earlier` to a rollout that will not advance again. An instance that was done
+ * there stays done, unless it has had another turn since. Returns false if memory runs out. */
+bool rollout_add_results(struct rollout *rollout, const struct rollout *earlier);
+
 #endif
