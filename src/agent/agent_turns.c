@@ -186,7 +186,7 @@ static void shorten_report(struct turn_report *report)
     *report = turn_report_without_texts(*report);
     report->versioned = report->busy = report->redirected = report->misplaced = false;
     report->saves_stamps = report->saving = report->outdated = false;
-    report->primary = report->machine_drained = false;
+    report->primary = report->machine_drained = report->behind_catch_up = report->extended = false;
     report->stamp = 0;
 }
 
@@ -233,6 +233,8 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
                                  .busy = is_busy(turns, request),
                                  .running = is_running(agent, turns),
                                  .queued = turns->is_queued,
+                                 .behind_catch_up = queued_turn_is_behind_catch_up(turns),
+                                 .extended = turns->is_queued && turns->is_extended,
                                  .unhandled = record->owner != 0 && turns->query == 0};
     struct deployed_release release;
     local_releases_answer(&agent->releases, request, &report, &release);
@@ -359,6 +361,7 @@ static void start_turn(struct agent *agent, struct service_turns *turns,
     turns->is_installing = false;
     turns->installation = installation_of(request, query.query.payload);
     turns->previous_owner = request->owner;
+    turns->is_extended = request->extended;
     turns->replaces_release = replaces_release && is_named_by_a_handler(agent, &query);
     const struct event_key key = event_key_of(&query);
     if (turns->replaces_release &&
@@ -393,8 +396,11 @@ void agent_handle_turn(struct agent *agent, const struct effect *query)
     bool is_poll = span_equal_text(query->query.name, SERF_PING_QUERY);
     if (is_poll && request.yields && is_busy(turns, &request))
         request.rank = request.trial = 0;
-    if (is_poll)
+    if (is_poll) {
         answer_poll(agent, turns, &request, query->query.query, query->query.source);
-    else if (turn_record_start(&turns->record, &request, is_running(agent, turns)))
+        return;
+    }
+    queued_turn_make_way(turns, &request);
+    if (turn_record_start(&turns->record, &request, is_running(agent, turns)))
         start_turn(agent, turns, query, &request);
 }

@@ -79,3 +79,21 @@ void queued_turn_confirm(struct service_turns *turns, const struct turn_request 
     else if (turns->event->admission == ADMISSION_DUE)
         admit_turn(turns);
 }
+
+bool queued_turn_is_behind_catch_up(const struct service_turns *turns)
+{
+    if (!turns->is_queued)
+        return false;
+    for (const struct service_turns *other = turns->agent->turns; other; other = other->next)
+        if (turn_is_of_catch_up(other->record.owner) && !other->is_queued && other->event &&
+            handler_event_is_undecided(other->event))
+            return true;
+    return false;
+}
+
+void queued_turn_make_way(struct service_turns *turns, const struct turn_request *start)
+{
+    if (start->extended && !turns->is_extended && start->rollout == turns->record.owner &&
+        queued_turn_is_behind_catch_up(turns))
+        queued_turn_withdraw(turns);
+}

@@ -29,7 +29,8 @@ struct service_turns {
 
     /* For a turn whose scripts have not started. */
     bool is_queued;
-    bool needs_poll; /* its rollout has been told that, and may have given up */
+    bool needs_poll;  /* its rollout has been told that, and may have given up */
+    bool is_extended; /* see struct turn_request */
     uint64_t previous_owner;
     struct loop_timer queue_timer; /* withdraws it when the rollout stops polling */
 
@@ -49,6 +50,12 @@ void turn_erase_version(struct service_turns *turns, node_done *done);
 /* Takes any poll. One from the rollout of a queued turn keeps that turn in the queue, or starts it
  * if it is due. */
 void queued_turn_confirm(struct service_turns *turns, const struct turn_request *poll);
+
+/* Returns whether the turn is queued while the script of another service's catch-up runs. */
+bool queued_turn_is_behind_catch_up(const struct service_turns *turns);
+
+/* Takes any start, and withdraws the queued turn if that start is its extended replacement. */
+void queued_turn_make_way(struct service_turns *turns, const struct turn_request *start);
 
 /* Drops the turn if it is still queued. To a rollout that is running, this looks like a lost start,
  * which it sends again. `context` is the struct service_turns. */

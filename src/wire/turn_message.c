@@ -9,6 +9,7 @@ static const struct msgpack_field request_fields[] = {
     FIELD(turn_request, 0, "Agent", U64, agent),
     FIELD(turn_request, 12, "Complete", BOOL, complete),
     FIELD(turn_request, 10, "Deploy", BOOL, deploy),
+    FIELD(turn_request, 15, "Extended", BOOL, extended),
     FIELD(turn_request, 9, "Failed", STRING, failed),
     FIELD(turn_request, 1, "Note", STRING, note),
     FIELD(turn_request, 2, "Owner", U64, owner),
@@ -25,9 +26,11 @@ static const struct msgpack_field request_fields[] = {
 
 static const struct msgpack_field report_fields[] = {
     FIELD(turn_report, 0, "Agent", U64, agent),
+    FIELD(turn_report, 28, "BehindCatchUp", BOOL, behind_catch_up),
     FIELD(turn_report, 16, "Busy", BOOL, busy),
     FIELD(turn_report, 20, "CompleteVersion", STRING, complete_version),
     FIELD(turn_report, 1, "Doubtful", BOOL, doubtful),
+    FIELD(turn_report, 29, "Extended", BOOL, extended),
     FIELD(turn_report, 11, "FailedTrial", BOOL, failed_trial),
     FIELD(turn_report, 2, "Failure", U64, failure),
     FIELD(turn_report, 3, "Machine", U64, machine),

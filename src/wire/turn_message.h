@@ -33,6 +33,8 @@ struct turn_request {
     /* A turn starts only if these are still what the agent reports. */
     uint64_t agent, owner;
     bool deploy; /* the payload is a version, which the agent publishes if the handlers succeed */
+    /* The query's timeout allows for a catch-up. It replaces a start that is queued behind one. */
+    bool extended;
 
     /* A start gives the instance this stamp (deploy_stamp.h) if the handlers succeed, and with
      * `complete` also its mark. A poll with `complete` marks an instance that has the stamp and
@@ -87,6 +89,8 @@ struct turn_report {
     bool machine_drained; /* as for a shutdown, and not by the handler of a turn */
     bool primary;         /* it has discovery_only checks, and passes them */
     bool queued; /* the last turn waits for other handlers, and starts only after another poll */
+    bool behind_catch_up; /* it is queued while the script of another service's catch-up runs */
+    bool extended;        /* it is queued, and its request was `extended` */
 };
 
 /* Returns the report without the texts that it borrows, so that it can be kept. */

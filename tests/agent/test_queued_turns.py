@@ -2,6 +2,7 @@
 
 import json
 import signal
+import subprocess
 
 import pytest
 
@@ -122,3 +123,18 @@ def test_a_deploy_goes_ahead_of_queued_catch_ups_which_all_get_through(cluster):
     for command in deploy, *commands:
         finish(command)
     assert new.installed()[:2] == ["blog=v1", "shop=v2"] and sorted(new.installed()[2:]) == ["docs=v1", "wiki=v1"]
+
+
+def test_the_wait_for_the_catch_up_of_another_service_does_not_count_toward_the_timeout(cluster):
+    old = Server(cluster, "srv-1", ["blog"])
+    finish(old.deploy("blog", "v1"))
+    new = Server(cluster, "srv-2", ["blog", "shop"], retry_join=[old.agent.address])
+    catch_up = new.occupy("-catch-up", "-no-skip", "-node=srv-2", "blog")
+    deploy = new.deploy("-timeout=5s", "shop", "v2")
+    wait_line(deploy, QUEUED)
+    with pytest.raises(subprocess.TimeoutExpired):
+        deploy.wait(timeout=6)
+    new.pause.unlink()
+    finish(deploy)
+    finish(catch_up)
+    assert new.installed() == ["blog=v1", "shop=v2"]

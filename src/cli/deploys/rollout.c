@@ -166,6 +166,8 @@ static void wait_for(struct rollout *rollout, enum rollout_status status,
         limit += ROLLOUT_EVIDENCE_NS + rollout->options.settle;
     if (status == ROLLOUT_AWAITS_OTHER_TURN && turn_is_of_catch_up(subject->report.owner))
         limit += ROLLOUT_CATCH_UP_TURN_NS;
+    if (instance_is_in_turn(subject))
+        limit += subject->excused;
     set_status(rollout, now - since >= limit ? waits[status].ending : status, subject);
 }
 
@@ -271,6 +273,23 @@ static bool must_yield(const struct rollout *rollout, const struct turn_report *
            (report->busy || report->stamp >= rollout->options.inherited_stamp);
 }
 
+static bool is_queued(const struct rollout *rollout, const struct rollout_instance *instance)
+{
+    return instance->phase == TURN_RUNNING && instance->report.queued &&
+           instance->report.owner == rollout->options.id;
+}
+
+/* Keeps the time since the previous report from counting toward the timeout. */
+static void excuse_wait(struct rollout_instance *instance, uint64_t polled_at)
+{
+    uint64_t since =
+        instance->heard_at > instance->began_at ? instance->heard_at : instance->began_at;
+    if (polled_at > since)
+        instance->excused += polled_at - since;
+    if (instance->excused > ROLLOUT_CATCH_UP_TURN_NS)
+        instance->excused = ROLLOUT_CATCH_UP_TURN_NS;
+}
+
 void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled_at,
                       const struct turn_report *report)
 {
@@ -298,6 +317,8 @@ void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled
         set_status(rollout, ROLLOUT_SUPERSEDED, instance);
     const struct turn_report before = instance->report;
     instance->report = turn_report_without_texts(*report);
+    if (is_queued(rollout, instance) && report->behind_catch_up)
+        excuse_wait(instance, polled_at);
     instance->heard_at = polled_at;
     if (!is_in_doubt(report))
         instance->cleared_at = polled_at;
@@ -339,6 +360,7 @@ static void begin_turn(struct rollout *rollout, struct rollout_instance *instanc
         rollout->stamp = choose_stamp(rollout);
     instance->phase = TURN_RUNNING;
     instance->began_at = now;
+    instance->excused = 0;
     instance->before = instance->view;
     instance->may_stand_by = is_replica(rollout, instance);
     instance->holds_next_turn = rollout->options.has_settle || rollout->verified_at == 0;
@@ -405,12 +427,6 @@ static void cancel_turn(struct rollout *rollout, struct rollout_instance *instan
     rollout->turns--;
 }
 
-static bool is_queued(const struct rollout *rollout, const struct rollout_instance *instance)
-{
-    return instance->phase == TURN_RUNNING && instance->report.queued &&
-           instance->report.owner == rollout->options.id;
-}
-
 bool rollout_abandon_queued(struct rollout *rollout)
 {
     bool is_certain = true;
@@ -449,8 +465,9 @@ static void follow_turn(struct rollout *rollout, struct rollout_instance *instan
         return;
     }
     /* A shutdown kills the script before the agent leaves. Only that leave excuses the failure. */
-    if (instance->exit_status != 0 && (!is_shutting_down(rollout, instance) ||
-                                       now - instance->began_at >= rollout->options.timeout)) {
+    if (instance->exit_status != 0 &&
+        (!is_shutting_down(rollout, instance) ||
+         now - instance->began_at >= rollout->options.timeout + instance->excused)) {
         set_status(rollout, ROLLOUT_HANDLER_FAILED, instance);
         return;
     }
@@ -671,13 +688,19 @@ static struct rollout_instance *fill_batch(struct rollout *rollout, uint64_t now
 
 /* --- queries --- */
 
-/* Returns an instance whose report shows that the query of its turn has not arrived, or NULL. */
-static struct rollout_instance *find_lost_start(const struct rollout *rollout)
+/* Returns an instance whose report shows that the query of its turn has not arrived, or could
+ * expire behind a catch-up. Returns NULL if there is none. */
+static struct rollout_instance *find_start_to_resend(const struct rollout *rollout)
 {
     for (size_t i = 0; i < rollout->count; i++) {
         struct rollout_instance *instance = rollout->instances[i];
-        if (instance->phase == TURN_RUNNING && !is_legacy(instance) &&
-            instance->report.owner != rollout->options.id &&
+        const struct turn_report *report = &instance->report;
+        if (instance->phase != TURN_RUNNING || is_legacy(instance))
+            continue;
+        bool is_too_short = instance->excused > 0 && report->behind_catch_up && !report->extended;
+        if (is_too_short && !instance->request.extended)
+            return instance;
+        if ((is_too_short || report->owner != rollout->options.id) &&
             instance->heard_at >= instance->sent_at + RESEND_AFTER_NS)
             return instance;
     }
@@ -687,12 +710,15 @@ static struct rollout_instance *find_lost_start(const struct rollout *rollout)
 static bool make_start(struct rollout *rollout, uint64_t now, struct rollout_query *query)
 {
     struct rollout_instance *instance = fill_batch(rollout, now);
-    if (!instance && !(instance = find_lost_start(rollout)))
+    if (!instance && !(instance = find_start_to_resend(rollout)))
         return false;
     instance->sent_at = now;
     instance->request.rank = rollout->rank;
+    instance->request.extended = instance->excused > 0;
+    uint64_t limit =
+        rollout->options.timeout + (instance->request.extended ? ROLLOUT_CATCH_UP_TURN_NS : 0);
     *query = (struct rollout_query){.starts_turn = true,
-                                    .timeout = instance->began_at + rollout->options.timeout - now,
+                                    .timeout = instance->began_at + limit - now,
                                     .targets = {instance},
                                     .target_count = 1};
     if (!is_legacy(instance))

@@ -161,6 +161,7 @@ struct rollout_instance {
     enum rollout_status failure; /* how it has failed, or 0 */
     struct turn_request request; /* that starts its turn */
     uint64_t began_at, sent_at;  /* the first and the last time that this was sent */
+    uint64_t excused;            /* the time that this turn has been queued behind catch-ups */
     uint64_t polled_at;
     uint64_t unanswered_since; /* the first poll after its last answer, or 0 */
     uint64_t answered_at;      /* when the last poll that it has answered was sent, or 0 */

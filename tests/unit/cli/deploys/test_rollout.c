@@ -736,3 +736,44 @@ TEST(only_a_catch_up_yields_an_instance_that_another_rollout_has_claimed_or_upda
     assert_false(yields_to((struct turn_report){.stamp = 4}, 5));
     assert_false(yields_to((struct turn_report){.stamp = 6, .busy = true}, 0));
 }
+
+/* Returns the seconds after which a turn with a timeout of a minute gives up in a queue that never
+ * moves. A catch-up runs for the first `catch_up_s` of them. The first extended start is lost. */
+static uint64_t seconds_in_queue(uint64_t catch_up_s)
+{
+    SCOPED(rollout_fini) struct rollout rollout = {.options = {.id = 1, .timeout = SECONDS(60)}};
+    const struct instance_view view = {
+        .presence = PRESENCE_ALIVE, .state = HEALTH_PASSING, .selected = true};
+    struct turn_report report = {.agent = 1, .state = HEALTH_PASSING};
+    struct rollout_query query;
+    uint64_t now = 0, starts = 0, deadline = 0;
+    assert_true(rollout_list(&rollout, span_text("a"), view));
+    const struct rollout_instance *instance = rollout.instances[0];
+    while (!rollout_has_ended(&rollout) && now < SECONDS(1000)) {
+        now += SECONDS(1) / 10;
+        if (!rollout_advance(&rollout, now, &query))
+            continue;
+        if (!query.starts_turn) {
+            report.rank = query.request.rank;
+            report.behind_catch_up =
+                report.queued && now - instance->began_at <= SECONDS(catch_up_s);
+            rollout_reported(&rollout, instance->name, now, &report);
+        } else if (++starts != 2) {
+            report.owner = query.request.rollout;
+            report.queued = report.running = true;
+            report.extended = query.request.extended;
+            deadline = now + query.timeout;
+        }
+    }
+    assert_int_equal(rollout.status, ROLLOUT_STILL_QUEUED);
+    assert_int_equal(starts, catch_up_s > 0 ? 3 : 1);
+    assert_true(deadline >= now);
+    return (now - instance->began_at + SECONDS(1) / 2) / SECONDS(1);
+}
+
+TEST(up_to_five_minutes_behind_a_catch_up_do_not_count_toward_the_timeout)
+{
+    assert_int_equal(seconds_in_queue(0), 60);
+    assert_int_equal(seconds_in_queue(100), 160);
+    assert_int_equal(seconds_in_queue(900), 360);
+}
