@@ -17,8 +17,8 @@
 
 enum {
     MAINTENANCE_REASON_SIZE_MAX = 200,
-    MAINTENANCE_ENTRIES_MAX =
-        160, /* with the longest names and reasons, their file is nearly full */
+    /* With the longest names and reasons, their file is then nearly full. */
+    MAINTENANCE_ENTRIES_MAX = 160,
 };
 
 struct maintenance_config {
