@@ -131,6 +131,42 @@ def test_a_job_can_give_up_its_claim_while_another_has_no_space(cluster):
     wait_tags([agent], "a", {"x": "x" * 480, "job:backup": "standby:5", "job:report": "running:5"})
 
 
+def test_a_new_tag_does_not_take_the_space_of_a_job(cluster):
+    agent = cluster.agent(OURS, "a", config={"tags": {"x": "x" * 470}})
+    hold(agent, "job:backup", "running:5")
+    other = limit_to_512_bytes(agent)
+    assert "exceeds limit of 512 bytes" in agent.run("tags", "-set=y=" + "y" * 20).stdout
+    agent.reload(wait=False, tags={"x": "x" * 495})
+    agent.wait_log("exceeds limit of 512 bytes")
+    agent.cli("tags", "-set=y=y")
+    wait_tags([agent, other], "a", {"x": "x" * 470, "y": "y", "job:backup": "running:5"})
+    other.leave()
+    cluster.wait_left(other)
+    agent.cli("tags", "-set=y=" + "y" * 20)
+
+
+def test_the_older_job_keeps_its_space_when_the_tags_shrink(cluster):
+    agent = cluster.agent(OURS, "a", config={"tags": {"x": "x" * 480}})
+    first = hold(agent, "job:report", "standby:5")
+    hold(agent, "job:backup", "running:5")
+    first.call("tags", {"Tags": {"job:report": "running:5"}, "Hold": True})
+    wait_tags([agent, limit_to_512_bytes(agent)], "a", {"x": "x" * 480, "job:report": "running:5"})
+
+
+def test_a_held_tag_does_not_take_the_space_of_the_short_form(machine):
+    agent = machine("a", 4)
+    with pytest.raises(RpcError, match="exceeds limit of 512 bytes"):
+        hold(agent, "note", "x" * 250)
+    hold(agent, "note", "x" * 50)
+
+
+def test_versions_leave_space_for_the_reason_for_maintenance(machine):
+    agent = machine("a", 4)
+    limit_to_512_bytes(agent)
+    agent.cli("maint", "-enable", "-reason=" + "r" * 64)
+    assert agent.members()["a"]["tags"]["serf:maint"] == "r" * 64
+
+
 def test_a_merge_delegate_finds_nothing_to_refuse_in_a_join(cluster, machine):
     """It refuses the whole join if any entry has over 512 bytes, even that of a member that has left."""
     seed = machine("seed", 4, enable_compression=False)

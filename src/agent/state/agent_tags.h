@@ -24,6 +24,8 @@ struct agent_tags {
     struct text_map current;       /* all tags that are in effect */
     struct text_map held;          /* gossiped in addition, while RPC clients hold them */
     struct text_map held_left_out; /* the jobs among them for which there is no space at present */
+    struct text_map held_order;    /* the keys of `held`, under serial numbers of a fixed width */
+    uint64_t held_serial;          /* the last of those numbers */
     struct buffer meta;            /* as last given to the core, with any short form */
     bool has_short_form;
     bool is_shortened; /* that form is in effect, because a member may not accept the full one */

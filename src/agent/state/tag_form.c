@@ -63,14 +63,20 @@ static bool offer(struct tag_form *form, struct text_map *map, struct span key, 
     return false;
 }
 
-static void offer_held(struct tag_form *form, const struct text_map *held, enum held_rank rank)
+static void offer_held(struct tag_form *form, const struct tag_sources *sources,
+                       enum held_rank rank)
 {
-    for (size_t i = 0; i < held->count; i++) {
-        struct span key = span_text(held->pairs[i].key), value = span_text(held->pairs[i].value);
-        if (held_rank_of(key) == rank && !offer(form, &form->held, key, value) &&
-            rank == HELD_BY_JOB)
-            text_map_set(&form->jobs_left_out, key, value);
-    }
+    const struct text_map *held = sources->held, *order = sources->held_order;
+    for (size_t i = 0; i < order->count; i++)
+        for (size_t j = 0; j < held->count; j++) {
+            if (strcmp(held->pairs[j].key, order->pairs[i].value) != 0)
+                continue;
+            struct span key = span_text(held->pairs[j].key);
+            struct span value = span_text(held->pairs[j].value);
+            if (held_rank_of(key) == rank && !offer(form, &form->held, key, value) &&
+                rank == HELD_BY_JOB)
+                text_map_set(&form->jobs_left_out, key, value);
+        }
 }
 
 /* The reason alone is not worth making the tags large. */
@@ -117,10 +123,12 @@ bool tag_form_fill(struct tag_form *form, const struct tag_sources *sources)
     if (!text_map_copy(&form->tags, sources->required) ||
         !tag_form_add_held(form, sources->held, HELD_BY_USER))
         return false;
-    offer_held(form, sources->held, HELD_BY_JOB);
+    offer_held(form, sources, HELD_BY_JOB);
+    if (!offer_reason(form, sources->maintenance_reason))
+        return false;
     offer_releases(form, sources->versions);
-    offer_held(form, sources->held, HELD_BY_DEPLOY);
-    return offer_reason(form, sources->maintenance_reason);
+    offer_held(form, sources, HELD_BY_DEPLOY);
+    return true;
 }
 
 void tag_form_fini(struct tag_form *form)

@@ -1,8 +1,8 @@
 /* One form of the local member's tags: as many of them as fit into a limit.
  *
  * The user's tags and those of services, checks and maintenance are *required*. The others get the
- * space that is left, in this order: jobs, versions, stamps, the deploys that run here, and the
- * reason for maintenance. */
+ * space that is left, in this order: jobs, the reason for maintenance, versions, stamps, and the
+ * deploys that run here. An older job or deploy comes before a newer one. */
 #ifndef AGENT_TAG_FORM_H
 #define AGENT_TAG_FORM_H
 
@@ -26,6 +26,7 @@ struct tag_form {
 struct tag_sources {
     const struct text_map *required; /* with the maintenance tag, but not its reason */
     const struct text_map *held;
+    const struct text_map *held_order; /* its values are the keys of `held`, the oldest first */
     struct span maintenance_reason;
     struct deployed_versions *versions;
 };

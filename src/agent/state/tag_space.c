@@ -77,6 +77,14 @@ static bool outgrows_short_form(const struct agent_tags *tags, const struct tag_
            (tag_space_has_short_form(&present) && !tag_space_has_short_form(wanted));
 }
 
+/* While the short form is in effect, any growth beyond it would come at the cost of a job. */
+static bool crowds_out_job(const struct agent_tags *tags, const struct tag_space *wanted)
+{
+    return tag_space_has_short_form(wanted) && wanted->with_jobs > META_SIZE_MAX && tags->node &&
+           !serf_all_accept_large_meta(node_serf(tags->node)) &&
+           wanted->with_jobs > tag_space_measure(tags, &tags->own, tags->checks, false).with_jobs;
+}
+
 bool tag_space_check(const struct agent_tags *tags, const struct tag_space *wanted,
                      struct buffer *error)
 {
@@ -93,6 +101,8 @@ bool tag_space_check(const struct agent_tags *tags, const struct tag_space *want
         buffer_append_text(error, TAGS_NEED_UPGRADE ", which the member ");
         buffer_append_quoted(error, older.name);
         buffer_append_text(error, " does not accept; first upgrade it to cserf 0.11.0 or later");
+    } else if (crowds_out_job(tags, wanted)) {
+        buffer_append_text(error, ALL_TAGS_TOO_LONG);
     } else {
         return true;
     }

@@ -35,8 +35,8 @@ static inline size_t tag_space_limit(const struct tag_space *space)
     return LARGE_META_SIZE_MAX - (tag_space_has_short_form(space) ? META_SIZE_MAX : 0);
 }
 
-/* Returns false, with the reason and ERROR_TAGS_FULL in `error`, if `wanted` exceeds a limit, or
- * would take something from the view of a live member that runs an earlier release. */
+/* Returns false, with the reason and ERROR_TAGS_FULL in `error`, if `wanted` exceeds a limit, leaves
+ * no space for a job, or would hide something from a live member that runs an earlier release. */
 bool tag_space_check(const struct agent_tags *tags, const struct tag_space *wanted,
                      struct buffer *error);
 
