@@ -6,6 +6,7 @@
 #include "address_text.h"
 #include "array.h"
 #include "base64.h"
+#include "meta.h"
 #include "serf_internal.h"
 
 #include <stdlib.h>
@@ -27,7 +28,9 @@ void snapshot_write_departure(struct buffer *out, enum member_event_type type,
                               const struct atom *identity)
 {
     BUFFER(alive, SNAPSHOT_LINE_MAX);
-    identity_write_alive(identity_of(identity), 0, &alive);
+    struct alive_message message = identity_alive(identity_of(identity), 0);
+    message.meta = meta_shortest(message.meta); /* Earlier releases skip a line with large tags. */
+    message_write(&alive, MESSAGE_ALIVE, &alive_structure, &message);
     buffer_append_text(out, "# member-held: ");
     buffer_append_text(out, type == MEMBER_EVENT_LEAVE ? leave_word : failed_word);
     base64_encode(buffer_span(&alive), out);
