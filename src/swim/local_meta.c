@@ -23,6 +23,30 @@ static struct span choose_form(const struct swim *swim, struct span meta)
     return meta_has_short_form(meta) && !all_accept(swim) ? meta_shortest(meta) : meta;
 }
 
+static void expect_fetch(struct swim *swim)
+{
+    struct core *core = swim->core;
+    struct timer *timer = &swim->local_meta.unfetched_timer;
+    if (!timer_armed(timer) && timer_heap_reserve(&core->timers, 1))
+        timer_set(&core->timers, timer, core->now + swim->config.probe_timeout);
+}
+
+void local_meta_on_fetched(struct swim *swim)
+{
+    timer_cancel(&swim->core->timers, &swim->local_meta.unfetched_timer);
+}
+
+void local_meta_on_unfetched(struct swim *swim)
+{
+    if (!meta_is_large(identity_meta(local_identity(swim))) || !all_accept(swim))
+        return; /* Other kinds of members never fetch. */
+    uint32_t peer;
+    if (core_pick_alive(swim->core, 1, &peer, MEMBER_NONE) == 0)
+        return;
+    const struct endpoint to = member_endpoint(&swim->core->table, peer);
+    swim_push_pull_with(swim, &to);
+}
+
 static bool advertise(struct swim *swim, struct span form)
 {
     struct core *core = swim->core;
@@ -35,6 +59,8 @@ static bool advertise(struct swim *swim, struct span form)
     if (changed) {
         swim_report_member(swim, EFFECT_SWIM_UPDATE, core->self);
         direct_update_send(swim);
+        if (meta_is_large(form))
+            expect_fetch(swim);
     }
     return true;
 }
@@ -94,6 +120,7 @@ void local_meta_on_timer(struct swim *swim)
 bool local_meta_init(struct swim *swim, struct span meta)
 {
     swim->local_meta.timer.kind = TIMER_LOCAL_META;
+    swim->local_meta.unfetched_timer.kind = TIMER_META_UNFETCHED;
     return intern_full(swim, meta, &swim->local_meta.full);
 }
 

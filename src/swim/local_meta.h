@@ -8,8 +8,9 @@
 #include "swim.h"
 
 struct local_meta {
-    struct atom *full;  /* the metadata if it has a short form, or NULL; reference held */
-    struct timer timer; /* chooses again, once for a whole batch of changes */
+    struct atom *full;            /* the metadata if it has a short form, or NULL; reference held */
+    struct timer timer;           /* chooses again, once for a whole batch of changes */
+    struct timer unfetched_timer; /* runs from a change of large metadata until its first fetch */
 };
 
 /* Call once the local member exists, with its metadata. Returns false if memory runs out. */
@@ -23,5 +24,10 @@ bool local_meta_set(struct swim *swim, struct span meta);
 /* Call after another member's identity has changed, or it has become or ceased to be live. */
 void local_meta_on_member(struct swim *swim, uint32_t member);
 void local_meta_on_timer(struct swim *swim);
+
+/* A member that accepts no TCP connections cannot be fetched from. If no peer has fetched a change
+ * within the probe timeout, the member therefore starts a push/pull, and that peer passes it on. */
+void local_meta_on_fetched(struct swim *swim);
+void local_meta_on_unfetched(struct swim *swim);
 
 #endif

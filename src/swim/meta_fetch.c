@@ -194,6 +194,8 @@ void meta_fetch_on_request(struct swim *swim, const struct swim_stream *stream, 
     if (is_listed)
         identity_write_state(identity_of(record->identity), record->incarnation,
                              record->state == NODE_LEFT ? NODE_LEFT : NODE_ALIVE, &reply);
+    if (member == swim->core->self)
+        local_meta_on_fetched(swim);
     if (!reply.failed)
         stream_send(swim, stream, buffer_span(&reply));
     stream_table_close(swim, stream->id);

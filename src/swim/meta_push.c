@@ -5,6 +5,9 @@
 
 #include <assert.h>
 
+/* memberlist's longest suspicion is this multiple of its shortest. */
+enum { RETRY_SUSPICIONS = 6 };
+
 static bool is_pushed(const struct member_record *record)
 {
     return member_is_live(record) && record->incarnation > 0 &&
@@ -23,11 +26,30 @@ static bool is_recipient(const struct member_record *record)
                LARGE_META_UNKNOWN;
 }
 
-void meta_push_schedule(struct swim *swim)
+static struct member_record *find_recipient(const struct swim *swim, const struct endpoint *address)
 {
-    swim->meta_push.timer.kind = TIMER_META_PUSH;
+    const struct member_table *table = &swim->core->table;
+    for (uint32_t member = 0; member < table->slot_count; member++)
+        if (is_recipient(member_at(table, member)) && member_is_at(table, member, address))
+            return member_at(table, member);
+    return NULL;
+}
+
+/* Starts the waiting pushes at `time`, unless they are due earlier. */
+static void schedule(struct swim *swim, uint64_t time)
+{
+    struct timer *timer = &swim->meta_push.timer;
+    if (timer_armed(timer) && timer->deadline < time)
+        return;
+    timer->kind = TIMER_META_PUSH;
     if (timer_heap_reserve(&swim->core->timers, 1))
-        timer_set(&swim->core->timers, &swim->meta_push.timer, swim->core->now);
+        timer_set(&swim->core->timers, timer, time);
+}
+
+static void schedule_first_attempt(struct swim *swim)
+{
+    swim->meta_push.retry_until = swim->core->now + RETRY_SUSPICIONS * swim->config.suspicion_time;
+    schedule(swim, swim->core->now);
 }
 
 static void add_recipient(struct swim *swim, struct member_record *record)
@@ -35,7 +57,7 @@ static void add_recipient(struct swim *swim, struct member_record *record)
     if (!is_recipient(record))
         return;
     record->awaits_push = true;
-    meta_push_schedule(swim);
+    schedule_first_attempt(swim);
 }
 
 void meta_push_to(struct swim *swim, uint32_t member)
@@ -73,18 +95,23 @@ void meta_push_on_timer(struct swim *swim)
 {
     const struct member_table *table = &swim->core->table;
     uint32_t count = count_pushes(swim, NULL), last = swim->meta_push.position;
-    if (!pushes_itself(swim))
-        return;
+    bool pushes_self = pushes_itself(swim);
     for (uint32_t step = 1; step <= table->slot_count && count < META_PUSHES_MAX; step++) {
         uint32_t member = (last + step) % table->slot_count;
         struct member_record *record = member_at(table, member);
-        if (!record->awaits_push || !is_recipient(record))
+        bool is_waiting = record->awaits_omitted || (record->awaits_push && pushes_self);
+        if (!is_waiting || !is_recipient(record))
             continue;
         struct endpoint to = member_endpoint(table, member);
         if (count_pushes(swim, &to) > 0)
             continue;
-        if (!dial(swim, &to))
+        struct swim_stream *stream = dial(swim, &to);
+        if (!stream) {
+            schedule(swim, swim->core->now + swim->config.probe_timeout);
             return;
+        }
+        stream->pushes_omitted = record->awaits_omitted; /* which includes the local member */
+        record->awaits_omitted = false;
         record->awaits_push = false;
         swim->meta_push.position = member;
         count++;
@@ -93,9 +120,11 @@ void meta_push_on_timer(struct swim *swim)
 
 void meta_push_omitted(struct swim *swim, const struct endpoint *to)
 {
-    struct swim_stream *stream = count_pushes(swim, NULL) < META_PUSHES_MAX ? dial(swim, to) : NULL;
-    if (stream)
-        stream->pushes_omitted = true;
+    struct member_record *record = find_recipient(swim, to);
+    if (!record)
+        return;
+    record->awaits_omitted = true;
+    schedule_first_attempt(swim);
 }
 
 bool meta_push_send(struct swim *swim, const struct swim_stream *stream)
@@ -120,5 +149,19 @@ void meta_push_on_reply(struct swim *swim, const struct swim_stream *stream)
 {
     listing_check_large_meta(swim, stream);
     stream_table_close(swim, stream->id);
-    meta_push_schedule(swim);
+    schedule(swim, swim->core->now);
+}
+
+void meta_push_on_failure(struct swim *swim, const struct swim_stream *stream)
+{
+    uint64_t now = swim->core->now;
+    struct member_record *record = find_recipient(swim, &stream->remote);
+    if (record && now < swim->meta_push.retry_until) {
+        record->awaits_push = true;
+        if (stream->pushes_omitted)
+            record->awaits_omitted = true;
+    }
+    /* A refused connection fails at once, which must not cause a busy loop. */
+    uint64_t earliest = stream->started + swim->config.probe_timeout;
+    schedule(swim, earliest > now ? earliest : now);
 }

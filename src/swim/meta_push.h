@@ -4,8 +4,8 @@
  * push/pull. A member whose metadata has no short form therefore *pushes* each of its alive
  * messages to each of them: it starts a push/pull that lists only itself, and merges no reply.
  *
- * A failed push is not repeated. An agent that has missed a refutation tells the member of its
- * suspicion, which causes another push, and periodic push/pulls repair the rest. */
+ * A failed push is repeated for as long as a suspicion can last, since it may carry a refutation.
+ * Periodic push/pulls repair the rest. */
 #ifndef SWIM_META_PUSH_H
 #define SWIM_META_PUSH_H
 
@@ -14,15 +14,17 @@
 enum { META_PUSHES_MAX = 16 }; /* at once; further recipients wait in member_record.awaits_push */
 
 struct meta_pushes {
-    struct timer timer; /* starts the pushes that are waiting */
-    uint32_t position;  /* the slot of the last recipient, so that all get their turn */
+    struct timer timer;   /* starts the pushes that are waiting */
+    uint32_t position;    /* the slot of the last recipient, so that all get their turn */
+    uint64_t retry_until; /* a push that fails later than this is not repeated */
 };
 
 /* Schedule a push to one member, or to all. They do nothing where none is needed. */
 void meta_push_to(struct swim *swim, uint32_t member);
 void meta_push_to_all(struct swim *swim);
 
-/* Pushes all members that the reply to a join from this address has left out. */
+/* Pushes all members that the reply to a join from this address has left out. Does nothing unless
+ * a live member has that address. */
 void meta_push_omitted(struct swim *swim, const struct endpoint *to);
 
 /* Sends the members on a stream that has just connected. Returns false if memory runs out. */
@@ -31,8 +33,8 @@ bool meta_push_send(struct swim *swim, const struct swim_stream *stream);
 /* Closes the stream, and goes on to the next recipient. */
 void meta_push_on_reply(struct swim *swim, const struct swim_stream *stream);
 
-/* Starts the waiting pushes soon. Call it when one has failed. */
-void meta_push_schedule(struct swim *swim);
+/* Schedules another attempt. The caller removes the stream. */
+void meta_push_on_failure(struct swim *swim, const struct swim_stream *stream);
 void meta_push_on_timer(struct swim *swim);
 
 #endif

@@ -74,7 +74,8 @@ static void follow_up_reply(struct swim *swim, const struct swim_stream *stream)
     struct endpoint requester;
     if (large_meta_support_of(node.versions) == LARGE_META_UNKNOWN &&
         endpoint_from_bytes(&requester, node.address, node.port) &&
-        short_state_count_omitted(swim) > 0)
+        short_state_count_omitted(swim) > 0 &&
+        rate_limit_third_party_reply(swim, source_bucket(&swim->core->pool->key, &stream->remote)))
         meta_push_omitted(swim, &requester);
 }
 

@@ -117,6 +117,19 @@ TEST(peer_that_cannot_connect_to_a_member_gets_its_tags_from_another)
     network_free(network);
 }
 
+TEST(member_that_accepts_no_connections_announces_a_change_within_a_second)
+{
+    form_cluster(4, 0);
+    for (uint32_t i = 1; i < network->host_count; i++)
+        network->links[i][0].connects_lost = true;
+    for (const char *letter = "bcd"; *letter; letter++) {
+        change(0, *letter, true);
+        network_run(network, SECONDS(1));
+        assert_all_see(0, *letter, LARGE);
+    }
+    network_free(network);
+}
+
 static void deliver_report(uint32_t to, enum message_type type, const char *subject,
                            uint32_t incarnation)
 {

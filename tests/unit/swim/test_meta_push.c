@@ -43,7 +43,64 @@ TEST(stuck_pushes_delay_the_next_one_by_half_a_suspicion_at_most)
     set_meta(1000);
     assert_int_equal(node->opened_count, META_PUSHES_MAX);
     swim_node_run(node, node->swim->config.suspicion_time / 2);
-    assert_int_equal(node->opened_count, META_PUSHES_MAX + 1);
+    assert_true(node->opened_count > META_PUSHES_MAX);
+    assert_int_equal(node->opened[META_PUSHES_MAX].to, META_PUSHES_MAX + 2);
+    swim_node_free(node);
+}
+
+TEST(refused_push_is_repeated_after_a_pause)
+{
+    start(1);
+    set_meta(1000);
+    swim_stream_failed(node->swim, node->opened[0].stream, ERROR_UNSPECIFIED, "connection refused");
+    swim_node_run(node, node->swim->config.probe_timeout / 2);
+    assert_int_equal(node->opened_count, 1);
+    swim_node_run(node, node->swim->config.probe_timeout);
+    assert_int_equal(node->opened_count, 2);
+    swim_node_free(node);
+}
+
+TEST(push_that_keeps_failing_is_given_up)
+{
+    start(1);
+    set_meta(1000);
+    swim_node_run(node, 30 * NANOSECONDS_PER_S);
+    EACH_NUMBERED (const struct swim_stream, stream, stream_table_all(node->swim))
+        assert_int_not_equal(stream->kind, STREAM_KIND_META_PUSH);
+    assert_false(swim_node_record(node, 2)->awaits_push);
+    swim_node_free(node);
+}
+
+static void push_omitted(uint8_t member)
+{
+    const uint8_t address[] = {10, 0, 0, member};
+    struct endpoint to;
+    assert_true(endpoint_from_bytes(&to, span_make(address, sizeof address), 7946));
+    meta_push_omitted(node->swim, &to);
+    swim_node_drain(node);
+    swim_node_run(node, 1);
+}
+
+TEST(omitted_members_go_only_to_a_live_member_and_on_one_stream_at_a_time)
+{
+    start(1);
+    push_omitted(9);
+    assert_int_equal(node->opened_count, 0);
+    push_omitted(2);
+    push_omitted(2);
+    assert_int_equal(node->opened_count, 1);
+    swim_node_free(node);
+}
+
+TEST(omitted_members_wait_for_a_free_stream)
+{
+    enum { LAST = META_PUSHES_MAX + 2 };
+    start(LAST - 1);
+    for (uint32_t member = 2; member <= LAST; member++)
+        push_omitted((uint8_t)member);
+    assert_int_equal(node->opened_count, META_PUSHES_MAX);
+    swim_node_run(node, node->swim->config.suspicion_time / 2);
+    assert_int_equal(node->opened[META_PUSHES_MAX].to, LAST);
     swim_node_free(node);
 }
 
