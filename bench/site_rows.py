@@ -22,9 +22,9 @@ DRAIN_INTERVAL_SECONDS = 2
 def sees_everything(agent: Agent, count: int) -> bool:
     """Returns whether the agent lists every member with all its healthy services, versions, stamps and jobs."""
     keys = {f"serf:{kind}:{site}" for site in SITES for kind in ("version", "stamp")} | {f"job:{job}" for job in JOBS}
-    return count == sum(keys <= member["tags"].keys() and
-                        sum("passing" in value for value in member["tags"].values()) == 2 * len(SITES)
-                        for member in agent.members().values())
+    complete = [member for member in agent.members().values() if keys <= member["tags"].keys() and
+                sum("passing" in value for value in member["tags"].values()) == 2 * len(SITES)]
+    return len(complete) == count
 
 
 @contextlib.contextmanager
