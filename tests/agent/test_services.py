@@ -42,8 +42,8 @@ def test_a_reload_adds_changes_and_removes_services_without_a_blip(cluster, tmp_
     services = {"web": stable, "api": {"port": 91, "weight": 3, "check": hanging}, "new": {"check": hanging}}
     tags = {"svc:web": "80:passing", "svc:api": "91:passing:3", "svc:new": "0:failing"}
     assert reload(agent, path, {"services": services}) == tags
-    assert reload(agent, path, {"services": {f"service-{i}": 8000 + i for i in range(30)}}) == tags
-    assert agent.log_lines("Failed to update tags: Encoded length of tags exceeds limit")
+    assert reload(agent, path, {"services": {f"service-{i}": 8000 + i for i in range(400)}}) == tags
+    assert agent.log_lines("Failed to update tags: .*too many services")
     assert len(agent.log_lines("Check of service web is")) == 1
 
 
