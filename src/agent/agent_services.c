@@ -42,6 +42,8 @@ static enum release_state release_state(void *context, const char *service)
 static bool has_usable_list(void *context)
 {
     struct agent *agent = context;
+    if (serf_knows_only_gossip(node_serf(agent->lifecycle.config.node)))
+        return false;
     return readiness_member_list(&agent->readiness, &agent->lifecycle, agent->mdns) ==
            MEMBER_LIST_USABLE;
 }

@@ -1,6 +1,7 @@
 """An instance that missed a deploy is outdated, and `serf deploy -catch-up` repairs it (docs/guarantees.md)."""
 
 import collections
+import contextlib
 import json
 import random
 import shutil
@@ -8,11 +9,12 @@ import shutil
 import pytest
 
 import http_endpoints
-from agents import OURS, TIMEOUT_S, environment, wait_until
+from agents import OURS, TIMEOUT_S, environment, next_host, wait_until
 from large_tags import limit_to_512_bytes
 from moved_clock import MovedClock
 from namespace import require_nft
 from previous import RELEASE_0_9, previous_release
+from protocol import DatagramPeer, alive
 from proxy_site import client_of, shipped_site
 from release_fleet import QUICK, Fleet, Machine, background, finish, partition
 from steady_requests import SteadyRequests
@@ -192,6 +194,18 @@ def test_an_agent_that_cannot_save_stamps_is_never_outdated(fleet):
     b = Machine(fleet, "b", snapshot_path="").boot()
     fleet.wait(healthy="ab")
     assert "snapshot_path" in fleet.deploy("-catch-up").stdout and b.releases() == ["v0"]
+
+
+def test_gossip_that_overtakes_the_join_does_not_make_an_instance_current(fleet):
+    fleet.start("a")
+    b, host = Machine(fleet, "b", retry_join=[next_host()]).boot(), next_host()
+    with contextlib.closing(DatagramPeer(b.agent, host)) as peer:
+        peer.send(alive("bystander", host))
+        b.agent.wait_log("Received event: member-join")  # This is coalesced, so the agent has judged its release by then.
+        assert "bystander" in b.agent.members()
+        b.agent.cli("join", fleet.lb.address)
+    fleet.wait(healthy="a", outdated="b")
+    assert not b.agent.log_lines('"current release" of service web is passing')
 
 
 # --- agents and commands of 0.9.0 ---

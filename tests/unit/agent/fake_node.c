@@ -517,6 +517,12 @@ enum member_list_state serf_member_list_state(const struct serf *serf)
     return MEMBER_LIST_USABLE;
 }
 
+bool serf_knows_only_gossip(const struct serf *serf)
+{
+    (void)serf;
+    return false;
+}
+
 bool serf_found_only_self(const struct serf *serf)
 {
     (void)serf;
