@@ -14,7 +14,7 @@
 enum {
     META_HASH_SIZE = 8,
     /* The members that get a summary directly. Each may then connect, so this stays below the limit
-     * for incoming streams. The others get it by gossip, and fetch from whoever told them. */
+     * for incoming streams. The others get it by gossip, and fetch from its sender. */
     SUMMARY_RECIPIENTS_MAX = 128,
 };
 
@@ -31,7 +31,7 @@ void alive_write_for_datagram(const struct identity *identity, uint32_t incarnat
 void alive_send_to_live(struct swim *swim, enum recipients recipients);
 void alive_send_to_member(struct swim *swim, uint32_t member);
 
-/* Returns the alive message, with META_OMITTED in place of large metadata. */
+/* Returns the alive message, with META_OMITTED instead of large metadata. */
 struct alive_message alive_without_large_meta(const struct identity *identity,
                                               uint32_t incarnation);
 
