@@ -27,6 +27,8 @@ EXTENDED_STATE = bytes([p.SERF_PUSH_PULL]) + p.pack({
     "Events": [{"Events": [{"Age": 2**33, "CC": True, "ID": 7, "Name": "e", "Payload": b"x"}], "LTime": 904}],
     "Failed": [{"Addr": p.address("10.0.0.5"), "Age": 9, "Meta": b"", "Name": "down", "Port": 7946, "Vsn": bytes(6)}]})
 PARTIAL_STATE = p.message(p.PUSH_PULL, {"Nodes": 0, "Partial": True, "UserStateLen": len(EXTENDED_STATE)}) + EXTENDED_STATE
+ACCEPTS_LARGE_TAGS = bytes([1, 101, 2, 2, 5, 5])
+LARGE_TAGS = b"\xff" + p.pack({"a": "x" * 520})
 DATAGRAMS = {
     "ping": p.ping("self"),
     "ping-source": p.ping("self", SourceAddr=p.address("10.0.0.3"), SourcePort=7946,
@@ -53,6 +55,8 @@ DATAGRAMS = {
     "ack-extended": p.message(p.ACK, {"Answer": b"\1", "Payload": None, "SeqNo": 1, "Sum": 2**31}),
     "ack-heartbeat": p.message(p.ACK, {"Failover": 500, "Payload": None, "SeqNo": 1}),
     "alert": p.message(p.NACK, {"RTT": 3, "SeqNo": 0, "Silent": "friend"}),
+    "alive-summary": p.message(p.NACK, {"Alive": p.alive("large", "10.0.0.6", meta=bytes(8), versions=ACCEPTS_LARGE_TAGS)[1:],
+                                        "SeqNo": 0}),
     "join-extended": p.compound(ALIVE, p.user(p.SERF_JOIN, {"LTime": 5, "Node": "friend", "Restart": 2**40, "Skipped": 900})),
     "event-extended": p.user(p.SERF_EVENT, {"Age": 2**33, "CC": True, "ID": 2**31, "LTime": 4, "Name": "e", "Payload": b"x"}),
     "query-turn": p.user(p.SERF_QUERY, {"Addr": p.address("10.0.0.3"), "Flags": 1, "ID": 7, "LTime": 4, "Name": "_serf_ping",
@@ -199,6 +203,15 @@ def conflict_query(name, time):
                                         "Payload": name, "Port": 7946, "SourceNode": name, "Timeout": 5 * 10**9}))
 
 
+def large_member(meta):
+    """Its tags are fetched, and then asked for by a peer and by a HashiCorp agent that joins."""
+    reply = p.push_pull([p.node_state("large", "10.0.0.6", meta=meta, versions=ACCEPTS_LARGE_TAGS)])
+    request = p.message(p.PUSH_PULL, {"Member": "large", "Nodes": 0, "Partial": True, "UserStateLen": 0})
+    pieces = (step(STREAM_DATA, reply[start:start + 200]) for start in range(0, len(reply), 200))
+    return core(packet(DATAGRAMS["alive-summary"]), step(OPENED), *pieces, step(ACCEPT), step(STREAM_DATA, request),
+                step(ACCEPT), step(STREAM_DATA, STATE), MOMENT, step(OPENED), WAIT)
+
+
 WAIT, MOMENT, LEAVE = step(WAIT_STEPS, 50), step(WAIT_STEPS, 5), step(MEMBERSHIP, b"")
 SECOND = (MOMENT + acks()) * 5  # in which all peers stay alive
 PEERS = b"".join(packet(p.alive(name, host, versions=bytes([1, 69, 2, 2, 5, 5])))  # on the overlay
@@ -214,6 +227,8 @@ CORE = {
     "accepted": core(step(ACCEPT), step(STREAM_DATA, STATE), WAIT, step(WAIT_SECONDS, 200), step(JOIN, b"gone", options=64)),
     "extended-state": core(step(ACCEPT), step(STREAM_DATA, p.push_pull([p.node_state("friend", "10.0.0.3")], EXTENDED_STATE))),
     "partial-state": core(packet(DATAGRAMS["event"]), step(ACCEPT), step(STREAM_DATA, PARTIAL_STATE)),
+    "large-tags": large_member(LARGE_TAGS),
+    "large-tags-short-form": large_member(LARGE_TAGS + p.EMPTY_TAGS),
     "key-requests": core(PEERS, KEY_REQUESTS, step(ANSWER, b"", 0, 0, options=64), keyring=True),
     "policy": core(step(MEMBERSHIP, b"serf", options=96), MOMENT, step(RESOLVED, 0, options=64),
                    step(OPENED), step(STREAM_DATA, STATE), WAIT, WAIT),
