@@ -23,6 +23,8 @@ RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
                        r"StatefulSet/[^/]+/spec/(serviceName|podManagementPolicy|volumeClaimTemplates/.*)|"
                        r"Service/[^/]+/spec/clusterIP|(Cluster)?RoleBinding/[^/]+/roleRef/.*|Secret/[^/]+/type")
+# These have been corrected since the last release. `make release-check` runs that release's tests of the alerts on them.
+CORRECTED = ("/SerfMembersFailed/expr", "/SerfInstanceOutdated/expr")
 
 
 @pytest.fixture(scope="module")
@@ -43,16 +45,10 @@ def flattened(text):
     return found
 
 
-def without_new_kinds(path, value):
-    """SerfFinding leaves each kind of finding to its own alert, if it has one. No released agent reports these kinds."""
-    exclusion = ' kind!~"proxy-failing|proxy-blocked|proxy-empty|certificate-expired",'
-    return value.replace(exclusion, "") if path.endswith("/SerfFinding/expr") else value
-
-
 def changed(then, now):
     """Returns the released fields that have another value now, with both values. A later release may add fields."""
     return {path: (value, now.get(path)) for path, value in then.items()
-            if path not in now or value not in (now[path], without_new_kinds(path, now[path]))}
+            if path not in now or (value != now[path] and not path.endswith(CORRECTED))}
 
 
 def rendered(chart, *words):
