@@ -15,7 +15,7 @@ BINARY = REPOSITORY / "dist/serf-armhf"
 CROSS_FILE = REPOSITORY / "build/sysroot-armhf/meson-cross.ini"
 BUILD = REPOSITORY / "build/tests-armhf"
 MESON = "/usr/bin/meson"
-QEMU = "qemu-arm-static"
+QEMU = "qemu-arm"
 EM_ARM = 40
 
 

@@ -24,7 +24,7 @@ IMAGE = f"{DIST_IMAGE}:{VERSION}"
 ARCHIVE = RELEASE / f"cserf-image-{VERSION}.oci.tar"
 CHARTS = (f"serf-{VERSION}.tgz", f"cserf-sidecar-{VERSION}.tgz")
 PACKAGES = ("cserf", "cserf-dbgsym", "libcserf0", "libcserf0-dbgsym", "libcserf-dev")
-EMULATORS = {"amd64": "qemu-x86_64-static", "arm64": "qemu-aarch64-static", "armhf": "qemu-arm-static"}
+EMULATORS = {"amd64": "qemu-x86_64", "arm64": "qemu-aarch64", "armhf": "qemu-arm"}
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
 IMAGE = f"cserf:{version()}"
 # The other architecture, and its emulator.
-OTHER, QEMU = ("amd64", "qemu-x86_64-static") if platform.machine() == "aarch64" else ("arm64", "qemu-aarch64-static")
+OTHER, QEMU = ("amd64", "qemu-x86_64") if platform.machine() == "aarch64" else ("arm64", "qemu-aarch64")
 WEB_UI = "http://localhost:7374"
 
 

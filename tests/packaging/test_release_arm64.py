@@ -12,7 +12,7 @@ from agents import LOGS_FLOW, REPOSITORY, environment, wait_until
 pytestmark = pytest.mark.artifact("arm64")
 
 BINARY = REPOSITORY / "dist/serf-arm64"
-QEMU = "qemu-aarch64-static"
+QEMU = "qemu-aarch64"
 
 
 @pytest.fixture(scope="module", autouse=True)
