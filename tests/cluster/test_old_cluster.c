@@ -114,7 +114,7 @@ TEST(fast_rollout_keeps_the_events_that_an_absent_member_is_owed)
 }
 
 /* Shuts down without a leave, as after SIGTERM. Returns how long that took. */
-static uint64_t stop(struct network *network, struct host *host)
+static uint64_t stop_host(struct network *network, struct host *host)
 {
     uint64_t began = network->now;
     uint32_t command = serf_flush_events(host->serf, network->now);
@@ -136,7 +136,7 @@ TEST(rolling_restart_without_leaves_keeps_the_events_that_an_absent_member_is_ow
         make_past(network, "owed", count);
         network->hosts[0].bandwidth = (slow ? 240U : 10000U) * (uint64_t)KBIT;
         for (uint32_t holder = 0; holder < 2; holder++) {
-            stop(network, &network->hosts[holder]);
+            stop_host(network, &network->hosts[holder]);
             struct host *host = start(network, holder, uncompressed());
             while (host_count(host, STATUS_ALIVE) < 2)
                 network_run(network, NANOSECONDS_PER_MS);
@@ -493,7 +493,7 @@ TEST(stop_does_not_wait_once_the_fetch_is_complete)
     struct network *network = old_cluster(2);
     join(network, add_host(network), 0);
     network_run(network, SECONDS(1));
-    assert_int_equal(stop(network, &network->hosts[0]), 0);
+    assert_int_equal(stop_host(network, &network->hosts[0]), 0);
     network_free(network);
 }
 
@@ -504,7 +504,8 @@ TEST(stop_serves_a_slow_fetch_only_within_the_timeout_of_a_leave)
     host->bandwidth = 256 * (uint64_t)KBIT;
     join(network, host, 0);
     network_run(network, SECONDS(1));
-    assert_in_range(stop(network, &network->hosts[0]), SECONDS(10), uncompressed()->leave_timeout);
+    assert_in_range(stop_host(network, &network->hosts[0]), SECONDS(10),
+                    uncompressed()->leave_timeout);
     network_free(network);
 }
 

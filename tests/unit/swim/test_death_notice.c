@@ -19,7 +19,7 @@ static void start(uint32_t last, bool peers_are_legacy)
     node->peers_are_legacy = peers_are_legacy;
 }
 
-static int stop(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     swim_check_invariants(node->swim);
@@ -27,7 +27,7 @@ static int stop(void **state)
     return 0;
 }
 
-#define NODE_TEST(name) TEST_F(name, NULL, stop)
+#define NODE_TEST(name) TEST_F(name, NULL, tear_down)
 
 /* Returns the number of resets so far, after enough time to probe every peer. */
 static uint64_t resets(void)

@@ -26,7 +26,7 @@ static void start(uint32_t last, uint64_t failover_time)
     swim_node_clear(node);
 }
 
-static int stop(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     swim_check_invariants(node->swim);
@@ -34,7 +34,7 @@ static int stop(void **state)
     return 0;
 }
 
-#define NODE_TEST(name) TEST_F(name, NULL, stop)
+#define NODE_TEST(name) TEST_F(name, NULL, tear_down)
 
 static void alert(uint32_t member, uint32_t round_trip_ms)
 {
