@@ -92,9 +92,15 @@ static void print_usage(const struct command *const *commands, size_t count)
 static void print_first_steps(void)
 {
     fputs("To get started:\n"
-          "  serf agent           Start an agent on this machine\n"
-          "  serf status          Check on it from another terminal\n"
-          "  serf help COMMAND    Show the options of a command, with examples\n",
+          "  serf agent                 Try an agent in the foreground\n"
+          "  serf status                Check on it from another terminal\n"
+          "  serf help COMMAND          Show the options of a command, with examples\n"
+          "\n"
+          "To set up servers that run systemd:\n"
+          "  sudo serf setup cluster    Start an encrypted cluster on the first machine\n"
+          "  sudo serf setup join       Join it from each of the others\n"
+          "  serf help setup            See how to add a service and its load balancer\n"
+          "  serf help deploy           See how to roll out a release\n",
           stderr);
 }
 

@@ -136,6 +136,18 @@ def test_help_with_a_command_succeeds_and_fits_a_terminal():
         assert max(map(len, done.stderr.splitlines())) <= 80, command
 
 
+@pytest.mark.parametrize("word", ["help", "-h", "--help"])
+def test_on_a_terminal_the_list_of_commands_is_followed_by_where_to_start(word):
+    piped = run(OURS, word)
+    status, text = run_on_a_terminal(word)
+    listed, _, steps = text.replace("\r\n", "\n").partition("To get started:\n")
+    assert (status, listed) == (piped.returncode, piped.stderr)
+    assert "sudo serf setup cluster" in steps and "sudo serf setup join" in steps
+    assert {"agent", "status", "deploy"} <= set(re.findall(r"serf (?:help )?([a-z-]+)", steps)) <= {"help", *COMMANDS}
+    # A line that is indented by four spaces would look like one more command.
+    assert not [line for line in steps.splitlines() if line.startswith("    ") or len(line) > 80]
+
+
 def test_the_help_of_the_agent_starts_with_examples_and_common_options():
     text = run(OURS, "agent", "-h").stderr
     groups = re.findall(r"(?m)^(\w.*):\n\n((?:  .*\n)+)", text)
