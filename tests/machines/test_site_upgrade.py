@@ -54,6 +54,7 @@ def test_no_request_fails_through_an_upgrade_and_a_rollback(tmp_path_factory, pr
             deploy(site, "v1")
 
         with no_request_fails():
+            site.follow(passage("upgrading.md", "Before you roll back"), machines)
             site.follow(passage("production.md", "Declare the service"))  # without -catch-up
             install(site, ".", machines)
             site.wait_healthy()
