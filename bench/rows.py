@@ -15,10 +15,12 @@ from processes import (MEGABYTE, cpu_seconds, datagrams_lost, drop_from_page_cac
                        loopback_bytes, memory, seconds_until_answer)
 from row import Row, median_row
 import api_rows
+import deploy_rows
 import dns_rows
 import failover_rows
 import health_rows
 import latency_rows
+import monthly_rows
 import old_cluster_rows
 import region_rows
 import request_rows
@@ -77,6 +79,9 @@ class Scale:
     api_events: int = 100
     health_changes: int = 60
     drains: int = 20
+    deploy_instances: tuple = (20, 200)
+    deploys: int = 3
+    monthly_seconds: float = 180
     failover_machines: int = 12
     failover_rounds: int = 2
     failover_crashes: int = 5  # a majority must remain
@@ -97,7 +102,7 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               single_events=5, api_events=10, dns_queries=1_000, quiet_seconds=2,
               health_changes=6, region_members=12, region_events=40, failover_machines=3,
               failover_rounds=1, failover_crashes=1, request_machines=3, request_faults=1,
-              request_runs=2, drains=3)
+              request_runs=2, drains=3, deploy_instances=(4,), deploys=1, monthly_seconds=5)
 
 
 def median_of_both(bench, runs, measure):
@@ -579,6 +584,7 @@ SCENARIOS = {
     "burst": burst_rows,
     "snapshot": snapshot_rows,
     "idle": idle_rows,
+    "monthly": monthly_rows.monthly_rows,
     "form": form_rows,
     "starting": starting_rows,
     "leaving": leaving_rows,
@@ -588,6 +594,7 @@ SCENARIOS = {
     "latency": latency_rows.latency_rows,
     "health": health_rows.health_rows,
     "sites": site_rows.site_rows,
+    "deploy": deploy_rows.deploy_rows,
     "failover": failover_rows.failover_rows,
     "requests": request_rows.request_rows,
     "ports": failover_rows.port_rows,
