@@ -233,6 +233,13 @@ def test_the_other_stages_of_ci_run_the_remaining_files_and_real_agents_under_sa
     assert "unit tests of build-asan: 1 passed" in done.stdout and "] ThreadSanitizer: " in done.stdout
 
 
+def test_a_single_test_can_stay_out_of_the_sanitizers(whole_tree):
+    (whole_tree / "tests/agent/test_mixed.py").write_text(
+        "import pytest\n\n@pytest.mark.unsanitized\ndef test_long():\n    pass\n\ndef test_short():\n    pass\n")
+    output = run(whole_tree, "features", "suites-asan").stdout
+    assert "test_mixed.py: 2 passed" in output and "test_mixed.py in build-asan: 1 passed" in output
+
+
 def test_a_machine_without_unshare_runs_the_tests_in_its_own_network(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
     assert suites.own_network.__wrapped__() == ([], "unshare is not installed")

@@ -174,10 +174,12 @@ def run_file(selection: Selection, shard: str, passed: Collection[str] = ()) -> 
                    "CSERF_CLIENT": os.path.join(ROOT, "build", "serf"), "PYTHONDONTWRITEBYTECODE": "1", "SHARD": shard,
                    "TEST_STARTS": f"{stem}.starts", "TEST_PASSED": f"{stem}.passed", "TEST_OUTCOMES": f"{stem}.outcomes",
                    "SERF_BINARY": os.environ.get("SERF_BINARY", os.path.join(ROOT, "build", "hashicorp", "serf"))}
+    marked = selection.marked
     if build == SANITIZED:
+        marked = " and ".join(filter(None, [marked, "not unsanitized"]))
         environment.update({name: f"{options}:log_path={stem}" for name, options in SANITIZERS.items()})
     command = [*own_network()[0], *PYTEST, "-q", "-p", "no:cacheprovider", "-p", "testrunner.plugin",
-               "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", "-m", selection.marked, *(selection.tests or [path])]
+               "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", "-m", marked, *(selection.tests or [path])]
     result = run([*reaper.launcher(FILE_TIMEOUT_S), *command], environment, directory=selection.tree)
     output, status = result.stdout, str(result.returncode)
     if result.returncode == reaper.TIMED_OUT:
