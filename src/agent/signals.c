@@ -59,7 +59,7 @@ bool signal_watch_init(struct signal_watch *signals, struct loop *loop, signal_c
 
 void signal_watch_fini(struct signal_watch *signals)
 {
-    if (!signals->watch.event)
+    if (!signals->watch.loop)
         return;
     loop_watch_fini(&signals->watch);
     close(signals->watch.descriptor);

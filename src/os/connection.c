@@ -19,8 +19,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include <event2/buffer.h>
-
+#include "byte_queue.h"
 #include "descriptor_limit.h"
 #include "process_table.h"
 #include "sockets.h"
@@ -53,7 +52,7 @@ struct connection {
     struct loop_task flush, on_free;
     struct connection_callbacks callbacks;
     struct endpoint local, remote;
-    struct evbuffer *out; /* NULL until the first write */
+    struct byte_queue out;
     size_t write_limit;
     unsigned held;
     bool freed;
@@ -113,9 +112,7 @@ void connection_free(struct connection *c)
     if (c->descriptor >= 0)
         close(c->descriptor);
     c->descriptor = -1;
-    if (c->out)
-        evbuffer_free(c->out);
-    c->out = NULL;
+    byte_queue_fini(&c->out);
     if (c->held == 0)
         free(c);
 }
@@ -301,12 +298,13 @@ bool connection_receive(struct connection *c)
 
 static ssize_t send_part(struct connection *c)
 {
-    struct evbuffer_iovec parts[WRITE_PARTS];
-    int count = evbuffer_peek(c->out, -1, NULL, parts, WRITE_PARTS);
-    if (count > WRITE_PARTS)
-        count = WRITE_PARTS;
+    struct span spans[WRITE_PARTS];
+    struct iovec parts[WRITE_PARTS];
+    size_t count = byte_queue_peek(&c->out, spans, WRITE_PARTS);
+    for (size_t i = 0; i < count; i++)
+        parts[i] = (struct iovec){(void *)spans[i].data, spans[i].size};
     /* Unlike writev, sendmsg can suppress SIGPIPE. */
-    struct msghdr message = {.msg_iov = parts, .msg_iovlen = (size_t)count};
+    struct msghdr message = {.msg_iov = parts, .msg_iovlen = count};
     ssize_t size;
     do
         size = sendmsg(c->descriptor, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -335,7 +333,7 @@ static void flush(struct connection *c)
         }
         if (size < 0)
             break;
-        evbuffer_drain(c->out, (size_t)size);
+        byte_queue_consume(&c->out, (size_t)size);
     }
     watch_for(c);
     if (!alive(c) || connection_unsent(c) > 0)
@@ -359,7 +357,7 @@ static void send_what_fits(struct connection *c)
 {
     ssize_t size = 0;
     while (c->state == OPEN && connection_unsent(c) > 0 && (size = send_part(c)) > 0)
-        evbuffer_drain(c->out, (size_t)size);
+        byte_queue_consume(&c->out, (size_t)size);
 }
 
 /* The kernel still sends the bytes after we exit. */
@@ -378,9 +376,7 @@ bool connection_write(struct connection *c, struct span bytes)
     size_t unsent = connection_unsent(c);
     if (bytes.size > c->write_limit || unsent > c->write_limit - bytes.size)
         return false;
-    if (!c->out)
-        c->out = evbuffer_new();
-    if (!c->out || evbuffer_add(c->out, bytes.data, bytes.size) != 0)
+    if (!byte_queue_append(&c->out, bytes))
         return false;
     c->wrote = true;
     loop_finish_turn(&c->flush);
@@ -401,7 +397,7 @@ void connection_set_kernel_limit(struct connection *c, size_t size)
 
 size_t connection_unsent(const struct connection *c)
 {
-    return c->out ? evbuffer_get_length(c->out) : 0;
+    return c->out.size;
 }
 
 size_t connection_undelivered(const struct connection *c)

@@ -1,35 +1,37 @@
-/* The event loop. libevent only polls the descriptors, one round at a time; this file adds timers
- * and tasks. We need to control the order: after a stall, a probe's timeout and its ack can be
- * ready together, and the ack must be handled first.
+/* The event loop, on epoll. It uses no event library, because we need to control the order: after a
+ * stall, a probe's timeout and its ack can be ready together, and the ack must be handled first.
+ * It also keeps libcserf from clashing with the event library of the program that embeds it.
  *
- * A timerfd wakes libevent for the next timer, and is reprogrammed only when that deadline changes.
- * libevent's precise timers would cost a system call on every wait, and its coarse ones can be
- * milliseconds late.
+ * A timerfd in the epoll set expires with the next timer, and is reprogrammed only when that
+ * deadline changes. An outer loop therefore needs nothing but the epoll descriptor.
  *
- * libevent does not expose its epoll descriptor. A loop that is embedded in another therefore keeps
- * a second epoll set of the same descriptors, which only the outer loop waits on. */
+ * The set holds descriptors and not pointers, because a callback may free a watch whose event has
+ * yet to be handled. */
 #include "loop.h"
 
 #include "list.h"
 #include "time_units.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <limits.h>
 #include <poll.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
 
-#include <event2/event.h>
-
 #define WAKE_EXPIRED 0 /* the timerfd has fired; reprogramming it also clears it */
 #define LONG_PAST    1 /* a deadline that is always due */
 
 struct loop {
-    struct event_base *base;
-    struct event *wake;     /* watches wake_descriptor for the life of the loop */
+    int epoll;
+    struct loop_watch **watches; /* by descriptor; only those that are in the epoll set */
+    struct epoll_event *events;  /* large enough for one wait to return every ready descriptor */
+    size_t capacity;             /* of both arrays */
+    int watch_count;
     int wake_descriptor;    /* a timerfd */
     uint64_t wake_deadline; /* the timerfd's deadline, or WAKE_EXPIRED */
     struct timer_heap timers;
@@ -37,7 +39,6 @@ struct loop {
     struct loop_task *deferred, *finishing, *on_free;
     struct loop_task *batch; /* the tasks that run_tasks has yet to run */
     bool stopped;
-    int outer_epoll; /* see loop_descriptor; -1 if the loop is not embedded */
     void *connections;
 };
 
@@ -59,23 +60,31 @@ int loop_milliseconds_until(uint64_t deadline)
     return left < INT_MAX ? (int)left : INT_MAX;
 }
 
-static void on_wake(evutil_socket_t descriptor, short events, void *context)
+/* Grows both arrays to cover `descriptor`. Returns false if memory runs out. */
+static bool reserve(struct loop *loop, int descriptor)
 {
-    (void)descriptor;
-    (void)events;
-    ((struct loop *)context)->wake_deadline = WAKE_EXPIRED;
+    if (descriptor < 0 || (size_t)descriptor < loop->capacity)
+        return true;
+    size_t capacity = 2 * ((size_t)descriptor + 1);
+    struct epoll_event *events = realloc(loop->events, capacity * sizeof *events);
+    if (!events)
+        return false;
+    loop->events = events;
+    struct loop_watch **watches = realloc(loop->watches, capacity * sizeof(struct loop_watch *));
+    if (!watches)
+        return false;
+    loop->watches = watches;
+    while (loop->capacity < capacity)
+        watches[loop->capacity++] = NULL;
+    return true;
 }
 
-static struct event_base *base_new(void)
+static bool update_epoll(const struct loop *loop, int operation, int descriptor, int wanted)
 {
-    struct event_config *config = event_config_new();
-    if (!config)
-        return NULL;
-    struct event_base *base = NULL;
-    if (event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_NO_CACHE_TIME) == 0)
-        base = event_base_new_with_config(config);
-    event_config_free(config);
-    return base;
+    struct epoll_event event = {0};
+    event.data.fd = descriptor;
+    event.events = (wanted & LOOP_READ ? EPOLLIN : 0u) | (wanted & LOOP_WRITE ? EPOLLOUT : 0u);
+    return epoll_ctl(loop->epoll, operation, descriptor, &event) == 0;
 }
 
 struct loop *loop_new(void)
@@ -85,13 +94,10 @@ struct loop *loop_new(void)
         return NULL;
     timer_heap_init(&loop->timers);
     loop->wake_deadline = TIMER_NEVER;
-    loop->outer_epoll = -1;
+    loop->epoll = epoll_create1(EPOLL_CLOEXEC);
     loop->wake_descriptor = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
-    loop->base = base_new();
-    if (loop->base && loop->wake_descriptor >= 0)
-        loop->wake =
-            event_new(loop->base, loop->wake_descriptor, EV_READ | EV_PERSIST, on_wake, loop);
-    if (!loop->wake || event_add(loop->wake, NULL) != 0) {
+    if (loop->epoll < 0 || loop->wake_descriptor < 0 || !reserve(loop, loop->wake_descriptor) ||
+        !update_epoll(loop, EPOLL_CTL_ADD, loop->wake_descriptor, LOOP_READ)) {
         loop_free(loop);
         return NULL;
     }
@@ -119,14 +125,12 @@ void loop_free(struct loop *loop)
     if (!loop)
         return;
     run_tasks(loop, &loop->on_free);
-    if (loop->wake)
-        event_free(loop->wake);
-    if (loop->base)
-        event_base_free(loop->base);
     if (loop->wake_descriptor >= 0)
         close(loop->wake_descriptor);
-    if (loop->outer_epoll >= 0)
-        close(loop->outer_epoll);
+    if (loop->epoll >= 0)
+        close(loop->epoll);
+    free(loop->watches);
+    free(loop->events);
     free(loop->connections);
     timer_heap_fini(&loop->timers);
     free(loop);
@@ -164,8 +168,54 @@ static void arm_wake(struct loop *loop)
 static bool has_nothing_to_wait_for(const struct loop *loop)
 {
     return !loop->deferred && !loop->finishing && loop->wake_deadline == TIMER_NEVER &&
-           event_base_get_num_events(loop->base,
-                                     EVENT_BASE_COUNT_ADDED | EVENT_BASE_COUNT_VIRTUAL) <= 1;
+           loop->watch_count == 0;
+}
+
+static struct loop_watch *find_watch(const struct loop *loop, int descriptor)
+{
+    return (size_t)descriptor < loop->capacity ? loop->watches[descriptor] : NULL;
+}
+
+/* An error or a hangup is discovered by whichever operation the owner is waiting for. */
+static int readiness_of(uint32_t events)
+{
+    if (events & (EPOLLERR | EPOLLHUP))
+        return LOOP_READ | LOOP_WRITE;
+    return (events & EPOLLIN ? LOOP_READ : 0) | (events & EPOLLOUT ? LOOP_WRITE : 0);
+}
+
+/* Marks the watches that are ready, and returns the number of events. SIGCONT interrupts the wait,
+ * which must then be repeated so that no timer fires before the sockets have been read. */
+static int poll_watches(struct loop *loop, bool wait)
+{
+    int count;
+    do
+        count = epoll_wait(loop->epoll, loop->events, loop->watch_count + 1, wait ? -1 : 0);
+    while (count < 0 && errno == EINTR);
+    for (int i = 0; i < count; i++) {
+        struct loop_watch *watch = find_watch(loop, loop->events[i].data.fd);
+        if (watch)
+            watch->pending = readiness_of(loop->events[i].events);
+        else if (loop->events[i].data.fd == loop->wake_descriptor)
+            loop->wake_deadline = WAKE_EXPIRED;
+    }
+    return count;
+}
+
+/* A callback may close a descriptor and reuse its number. The new watch is not marked, so it does
+ * not receive the event of the old one. */
+static void run_watches(struct loop *loop, bool wait)
+{
+    int count = poll_watches(loop, wait);
+    for (int i = 0; i < count; i++) {
+        struct loop_watch *watch = find_watch(loop, loop->events[i].data.fd);
+        if (!watch)
+            continue;
+        watch->ready = watch->pending & watch->wanted;
+        watch->pending = 0;
+        if (watch->ready)
+            watch->callback(watch->context);
+    }
 }
 
 /* Fires the timers that were armed before this call and are due. A timer that rearms itself for
@@ -190,12 +240,9 @@ static void fire_timers(struct loop *loop)
 static bool turn(struct loop *loop, bool wait)
 {
     arm_wake(loop);
-    int flags = EVLOOP_ONCE;
-    if (!wait || loop->deferred || loop->finishing)
-        flags |= EVLOOP_NONBLOCK;
     bool idle = has_nothing_to_wait_for(loop);
     if (!idle)
-        event_base_loop(loop->base, flags);
+        run_watches(loop, wait && !loop->deferred && !loop->finishing);
     run_tasks(loop, &loop->deferred);
     fire_timers(loop);
     run_tasks(loop, &loop->finishing);
@@ -224,33 +271,16 @@ void loop_stop(struct loop *loop)
 
 /* --- embedding in another event loop --- */
 
-static bool update_outer_epoll(struct loop *loop, int descriptor, int wanted, bool is_new)
+int loop_descriptor(const struct loop *loop)
 {
-    struct epoll_event event = {.data.fd = descriptor};
-    event.events = (wanted & LOOP_READ ? EPOLLIN : 0u) | (wanted & LOOP_WRITE ? EPOLLOUT : 0u);
-    int operation = !wanted ? EPOLL_CTL_DEL : is_new ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
-    return loop->outer_epoll < 0 ||
-           epoll_ctl(loop->outer_epoll, operation, descriptor, &event) == 0;
-}
-
-int loop_descriptor(struct loop *loop)
-{
-    if (loop->outer_epoll >= 0)
-        return loop->outer_epoll;
-    loop->outer_epoll = epoll_create1(EPOLL_CLOEXEC);
-    if (loop->outer_epoll >= 0 &&
-        !update_outer_epoll(loop, loop->wake_descriptor, LOOP_READ, true)) {
-        close(loop->outer_epoll);
-        loop->outer_epoll = -1;
-    }
-    return loop->outer_epoll;
+    return loop->epoll;
 }
 
 /* Data that a turn left unread in a socket causes no new edge in an edge-triggered outer loop, so
  * the timerfd has to wake it. */
 void loop_arm(struct loop *loop)
 {
-    struct pollfd rest = {.fd = loop->outer_epoll, .events = POLLIN};
+    struct pollfd rest = {.fd = loop->epoll, .events = POLLIN};
     arm_wake(loop);
     if (loop->deferred || loop->finishing || poll(&rest, 1, 0) > 0)
         set_wake(loop, LONG_PAST);
@@ -340,31 +370,32 @@ void loop_on_free(struct loop_task *task)
 
 /* --- descriptors --- */
 
-static void on_ready(evutil_socket_t descriptor, short events, void *context)
-{
-    struct loop_watch *watch = context;
-    (void)descriptor;
-    watch->ready =
-        watch->wanted & ((events & EV_READ ? LOOP_READ : 0) | (events & EV_WRITE ? LOOP_WRITE : 0));
-    watch->callback(watch->context);
-}
-
 bool loop_watch_init(struct loop_watch *watch, struct loop *loop, int descriptor,
                      loop_callback *callback, void *context)
 {
-    *watch = (struct loop_watch){
-        .loop = loop, .descriptor = descriptor, .callback = callback, .context = context};
-    watch->event = event_new(loop->base, descriptor, EV_READ | EV_PERSIST, on_ready, watch);
-    return watch->event != NULL;
+    *watch =
+        (struct loop_watch){.descriptor = descriptor, .callback = callback, .context = context};
+    if (!reserve(loop, descriptor))
+        return false;
+    watch->loop = loop;
+    return true;
+}
+
+static void remove_watch(struct loop_watch *watch)
+{
+    if (!watch->wanted)
+        return;
+    struct loop *loop = watch->loop;
+    update_epoll(loop, EPOLL_CTL_DEL, watch->descriptor, 0);
+    loop->watches[watch->descriptor] = NULL;
+    loop->watch_count--;
+    watch->wanted = watch->pending = 0;
 }
 
 void loop_watch_fini(struct loop_watch *watch)
 {
-    if (watch->event && watch->wanted)
-        update_outer_epoll(watch->loop, watch->descriptor, 0, false);
-    if (watch->event)
-        event_free(watch->event);
-    watch->event = NULL;
+    remove_watch(watch);
+    watch->loop = NULL;
 }
 
 bool loop_watch_set(struct loop_watch *watch, int wanted)
@@ -372,22 +403,14 @@ bool loop_watch_set(struct loop_watch *watch, int wanted)
     assert((wanted & ~(LOOP_READ | LOOP_WRITE)) == 0);
     if (wanted == watch->wanted)
         return true;
-    bool is_new = watch->wanted == 0;
-    if (!is_new)
-        event_del(watch->event);
-    watch->wanted = 0;
-    bool nested = update_outer_epoll(watch->loop, watch->descriptor, wanted, is_new);
-    if (!wanted)
-        return true;
-    short events = (short)(EV_PERSIST | (wanted & LOOP_READ ? EV_READ : 0) |
-                           (wanted & LOOP_WRITE ? EV_WRITE : 0));
-    if (!nested ||
-        event_assign(watch->event, watch->loop->base, watch->descriptor, events, on_ready, watch) !=
-            0 ||
-        event_add(watch->event, NULL) != 0) {
-        update_outer_epoll(watch->loop, watch->descriptor, 0, false);
-        return false;
+    struct loop *loop = watch->loop;
+    int operation = watch->wanted ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
+    if (!wanted || !loop || !update_epoll(loop, operation, watch->descriptor, wanted)) {
+        remove_watch(watch);
+        return !wanted;
     }
+    loop->watches[watch->descriptor] = watch;
+    loop->watch_count += operation == EPOLL_CTL_ADD;
     watch->wanted = wanted;
     return true;
 }

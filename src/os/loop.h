@@ -1,4 +1,4 @@
-/* The event loop: descriptor watches, timers and deferred tasks on one thread, on top of libevent.
+/* The event loop: descriptor watches, timers and deferred tasks on one thread.
  *
  * One iteration is called a turn. It runs, in this order, the callbacks of ready descriptors,
  * deferred tasks, due timers, and end-of-turn tasks such as flushing batched writes. Sockets are
@@ -11,7 +11,6 @@
 
 #include "timer_heap.h"
 
-struct event;
 struct loop;
 
 typedef void loop_callback(void *context);
@@ -44,9 +43,9 @@ int loop_milliseconds_until(uint64_t deadline);
 /* --- embedding in another event loop --- */
 
 /* Returns a descriptor that another event loop can poll, level-triggered or edge-triggered. It is
- * readable when a turn of this loop has work to do. loop_free closes it. Returns -1 if descriptors
- * run out. Call this before adding any watch, and call loop_arm before each wait. */
-int loop_descriptor(struct loop *loop);
+ * readable when a turn of this loop has work to do. loop_free closes it. Call loop_arm before each
+ * wait. */
+int loop_descriptor(const struct loop *loop);
 
 /* Makes that descriptor become readable when the next timer is due, or immediately if work is
  * pending. */
@@ -107,17 +106,18 @@ enum {
 };
 
 struct loop_watch {
-    struct event *event; /* owned */
-    struct loop *loop;
+    struct loop *loop; /* NULL unless the watch is initialized */
     int descriptor;
     int wanted;
-    int ready; /* for the callback: LOOP_READ, LOOP_WRITE or both */
+    int pending; /* what this turn has polled, until the callback runs */
+    int ready;   /* for the callback: LOOP_READ, LOOP_WRITE or both */
     loop_callback *callback;
     void *context;
 };
 
 /* Prepares a watch that waits for nothing yet. The caller owns the descriptor, and must keep it
- * open until loop_watch_fini. Returns false if memory runs out. */
+ * open until loop_watch_fini. A descriptor can have only one watch. Returns false if memory runs
+ * out. */
 bool loop_watch_init(struct loop_watch *watch, struct loop *loop, int descriptor,
                      loop_callback *callback, void *context);
 void loop_watch_fini(struct loop_watch *watch);

@@ -35,6 +35,6 @@ os_includes = include_directories('.')
 # c-ares 1.34 deprecates calls whose successors 1.18 lacks.
 os_library = static_library('os', os_sources, include_directories: os_includes,
   c_args: '-DCARES_NO_DEPRECATED',
-  dependencies: [base, libevent, libcares, threads])
+  dependencies: [base, libcares, threads])
 os = declare_dependency(link_with: os_library, include_directories: os_includes,
-  dependencies: [base, libevent, libcares, threads])
+  dependencies: [base, libcares, threads])

@@ -109,8 +109,7 @@ static bool socket_init(struct multicast *multicast, struct multicast_socket *so
 
 static void socket_fini(struct multicast_socket *sock)
 {
-    if (sock->watch.event)
-        loop_watch_fini(&sock->watch);
+    loop_watch_fini(&sock->watch);
     if (sock->owner && sock->descriptor >= 0)
         close(sock->descriptor);
     *sock = (struct multicast_socket){.descriptor = -1};

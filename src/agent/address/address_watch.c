@@ -166,7 +166,7 @@ static void on_notification(void *context)
 
 void address_watch_on_members_changed(struct address_watch *watch)
 {
-    if (watch->netlink.event && (!watch->is_reached || watch->has_moved))
+    if (watch->netlink.loop && (!watch->is_reached || watch->has_moved))
         schedule(watch, DEBOUNCE_NS);
 }
 
@@ -202,7 +202,7 @@ void address_watch_start(struct address_watch *watch, const struct address_watch
 void address_watch_stop(struct address_watch *watch)
 {
     loop_timer_fini(&watch->update);
-    if (!watch->netlink.event)
+    if (!watch->netlink.loop)
         return;
     loop_watch_fini(&watch->netlink);
     close(watch->netlink.descriptor);

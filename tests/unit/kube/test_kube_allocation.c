@@ -4,7 +4,6 @@
  * again when there is memory. */
 #include "api_fixture.h"
 
-#include <event2/event.h>
 #include <jansson.h>
 #include <openssl/crypto.h>
 
@@ -89,7 +88,6 @@ static int use_refusing_memory(void **state)
 {
     (void)state;
     memory.step = 1;
-    event_set_mem_functions(__wrap_malloc, __wrap_realloc, free);
     json_set_alloc_funcs(__wrap_malloc, free);
     return CRYPTO_set_mem_functions(openssl_malloc, openssl_realloc, openssl_free) ? 0 : -1;
 }

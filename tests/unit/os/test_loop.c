@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 /* What happened, in order: one letter each. */
@@ -292,4 +293,64 @@ TEST(a_wait_whose_end_has_passed_takes_no_time)
     assert_int_equal(loop_milliseconds_until(TIMER_NEVER), -1);
     assert_int_equal(loop_milliseconds_until(TIMER_NEVER - 1), INT_MAX);
     assert_in_range(loop_milliseconds_until(loop_now() + UINT64_C(60000000000)), 1, 60000);
+}
+
+static void watch_counter(struct loop_watch *watch, struct loop *loop, unsigned value,
+                          loop_callback *callback, void *context)
+{
+    assert_true(loop_watch_init(watch, loop, eventfd(value, EFD_CLOEXEC), callback, context));
+    assert_true(loop_watch_set(watch, LOOP_READ));
+}
+
+static void close_watch(struct loop_watch *watch)
+{
+    loop_watch_fini(watch);
+    close(watch->descriptor);
+}
+
+TEST_F(one_turn_handles_every_ready_descriptor, open_loop, close_loop)
+{
+    enum { COUNT = 300 };
+    struct loop_watch watches[COUNT];
+    for (int i = 0; i < COUNT; i++)
+        watch_counter(&watches[i], *state, 1, on_letter, letters);
+    loop_turn(*state, true);
+    assert_int_equal(diary.count, COUNT);
+    for (int i = 0; i < COUNT; i++)
+        close_watch(&watches[i]);
+}
+
+static void replace_with_idle_watch(void *context)
+{
+    struct loop_watch *watch = context;
+    const struct loop_watch before = *watch;
+    note('r');
+    close_watch(watch);
+    watch_counter(watch, before.loop, 0, on_letter, letters);
+    assert_int_equal(watch->descriptor, before.descriptor);
+}
+
+TEST_F(a_reused_descriptor_does_not_get_the_event_of_its_predecessor, open_loop, close_loop)
+{
+    struct loop_watch one, other;
+    watch_counter(&one, *state, 1, replace_with_idle_watch, &other);
+    watch_counter(&other, *state, 1, replace_with_idle_watch, &one);
+    loop_turn(*state, true);
+    assert_string_equal(diary.text, "r");
+    close_watch(&one);
+    close_watch(&other);
+}
+
+TEST_F(a_hangup_is_reported_as_the_event_that_was_wanted, open_loop, close_loop)
+{
+    struct loop_watch watch;
+    int ends[2];
+    assert_int_equal(pipe(ends), 0);
+    assert_true(loop_watch_init(&watch, *state, ends[0], on_letter, letters));
+    assert_true(loop_watch_set(&watch, LOOP_READ));
+    close(ends[1]);
+    loop_turn(*state, true);
+    assert_string_equal(diary.text, "a");
+    assert_int_equal(watch.ready, LOOP_READ);
+    close_watch(&watch);
 }
