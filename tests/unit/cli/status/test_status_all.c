@@ -57,7 +57,7 @@ TEST(single_reporting_member_is_not_described_in_the_plural)
     assert_comparison(json_pack("{s:{}}", "a"), "The only member finds nothing wrong\n");
     assert_comparison(
         json_pack("{s:{}, s:n}", "a", "b"),
-        "No report       from agents without this feature, such as HashiCorp Serf or cserf 0.1: b\n"
+        "No report       from members that embed libcserf, or run HashiCorp Serf or cserf 0.1: b\n"
         "The only other member finds nothing wrong\n");
 }
 
