@@ -166,3 +166,18 @@ const char *duration_text(int64_t nanoseconds, char *text)
     snprintf(text + used, size - used, "s");
     return text;
 }
+
+bool duration_check_range(const char *name, int64_t value, int64_t smallest, int64_t largest,
+                          struct buffer *error)
+{
+    if (value == 0 || (value >= smallest && value <= largest))
+        return true;
+    if (value > largest)
+        return buffer_refuse(error, "Invalid %s: %s is too long; the maximum is %s", name,
+                             DURATION_TEXT(value), DURATION_TEXT(largest));
+    if (smallest > 0)
+        return buffer_refuse(error, "Invalid %s: %s is too short; the minimum is %s", name,
+                             DURATION_TEXT(value), DURATION_TEXT(smallest));
+    return buffer_refuse(error, "Invalid %s: %s is negative; expected a duration such as 30s", name,
+                         DURATION_TEXT(value));
+}

@@ -2,6 +2,8 @@
 #ifndef BASE_DURATION_H
 #define BASE_DURATION_H
 
+#include "buffer.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -18,5 +20,10 @@ const char *duration_text(int64_t nanoseconds, char *text);
 
 /* Like duration_text, with a temporary that lives until the end of the enclosing block. */
 #define DURATION_TEXT(nanoseconds) duration_text(nanoseconds, (char[DURATION_TEXT_SIZE]){0})
+
+/* Returns whether the setting `name` is within its range or is 0, which means off or the default.
+ * Otherwise, appends the reason to `error`. */
+bool duration_check_range(const char *name, int64_t value, int64_t smallest, int64_t largest,
+                          struct buffer *error);
 
 #endif

@@ -9,6 +9,7 @@
 
 #include "api_request.h"
 #include "api_server.h"
+#include "continuity.h"
 #include "event_backlog.h"
 #include "json_writer.h"
 #include "number_map.h"
@@ -57,13 +58,6 @@ struct api_client {
     struct api_tag_change *tag_change;
 };
 
-/* The state of the core whose changes call for a reset. */
-struct api_continuity {
-    bool has_met_cluster;   /* there has been another live member */
-    uint64_t history_skips; /* see serf_metrics.h */
-    uint64_t drops;         /* how often other members have dropped this one */
-};
-
 struct api_server {
     struct api_server_config config;
     char *auth_key;               /* owned */
@@ -85,8 +79,8 @@ struct api_server {
 
     struct api_watcher *watchers;
     uint32_t watcher_count;
-    bool recording;                   /* there has been a watcher, which may want to resume */
-    struct api_continuity continuity; /* as far as the backlog has resets for it */
+    bool recording;               /* there has been a watcher, which may want to resume */
+    struct continuity continuity; /* as far as the backlog has resets for it */
     struct event_backlog backlog;
     struct change_cursor changes; /* how far the queries have seen the member list */
     struct loop_task refresh;

@@ -16,7 +16,6 @@
 #include "list.h"
 #include "member_lists.h"
 #include "peer_selection.h"
-#include "serf_metrics.h"
 
 #include <stdlib.h>
 
@@ -137,25 +136,12 @@ void api_watch_record(struct api_server *server, const struct effect *event)
         record_reset(server, "missed");
 }
 
-static struct api_continuity read_continuity(const struct api_server *server)
-{
-    const struct serf *serf = node_serf(server->config.node);
-    return (struct api_continuity){.has_met_cluster = server->continuity.has_met_cluster ||
-                                                      node_has_others(server->config.node),
-                                   .history_skips = serf_metrics(serf)->history_skips,
-                                   .drops = serf_swim_metrics(serf)->own_deaths +
-                                            serf_metrics(serf)->leaves_refuted};
-}
-
-/* A member does not get the events that a cluster sent before it joined. And while other members
- * had dropped it, they took over its keys. Either way, what its application holds may be stale. */
 static void record_discontinuity(struct api_server *server)
 {
-    const struct api_continuity before = server->continuity, now = read_continuity(server);
-    server->continuity = now;
-    if (now.has_met_cluster != before.has_met_cluster || now.history_skips != before.history_skips)
+    struct discontinuity found = continuity_update(&server->continuity, server->config.node);
+    if (found.joined)
         record_reset(server, "joined");
-    if (now.drops != before.drops && before.has_met_cluster)
+    if (found.dropped)
         record_reset(server, "dropped");
 }
 
@@ -399,7 +385,7 @@ static void start(struct api_watcher *watcher, struct span last_event_id)
     struct api_server *server = client->server;
     if (!server->recording) {
         server->recording = true;
-        server->continuity = read_continuity(server);
+        continuity_update(&server->continuity, server->config.node);
         serf_report_arrivals(node_core(server->config.node));
     }
     client->watcher = watcher;

@@ -175,22 +175,16 @@ static bool check_mdns(const struct agent_config *config, struct buffer *error)
 static bool is_in_range(const struct config_key *key, int64_t value)
 {
     bool any = key->smallest == 0 && key->largest == 0;
-    bool is_off = key->type == CONFIG_DURATION && value == 0;
-    return any || is_off || (value >= key->smallest && value <= key->largest);
+    if (!any && key->type == CONFIG_DURATION)
+        return duration_check_range(key->name, value, key->smallest, key->largest, IGNORED_ERROR);
+    return any || (value >= key->smallest && value <= key->largest);
 }
 
 static bool refuse_number(const struct agent_config *config, const struct config_key *key,
                           int64_t value, struct buffer *error)
 {
-    if (key->type == CONFIG_DURATION && value > key->largest)
-        buffer_printf(error, "Invalid %s: %s is too long; the maximum is %s", key->name,
-                      DURATION_TEXT(value), DURATION_TEXT(key->largest));
-    else if (key->type == CONFIG_DURATION && key->smallest > 0)
-        buffer_printf(error, "Invalid %s: %s is too short; the minimum is %s", key->name,
-                      DURATION_TEXT(value), DURATION_TEXT(key->smallest));
-    else if (key->type == CONFIG_DURATION)
-        buffer_printf(error, "Invalid %s: %s is negative; expected a duration such as 30s",
-                      key->name, DURATION_TEXT(value));
+    if (key->type == CONFIG_DURATION)
+        duration_check_range(key->name, value, key->smallest, key->largest, error);
     else
         buffer_printf(error, "Invalid %s: %lld; expected a number of %s from %lld to %lld",
                       key->name, (long long)value, key->unit, (long long)key->smallest,
