@@ -13,15 +13,17 @@
  * two, the other members suspect this one, and a few seconds later they declare it failed.
  *
  * Callbacks are made only from cserf_member_dispatch, one at a time, in the order of events. They
- * may call any function in this header except cserf_member_dispatch.
+ * may call any function in this header except cserf_member_dispatch. They must return normally,
+ * and not by an exception or longjmp.
  *
  * Threads: different members and RPC clients can be used on different threads. Threads that share a
  * member must hold a mutex during each call, but not while they poll; a call from another thread
  * makes the descriptor readable. The library starts a thread to write the snapshot, but makes no
  * callbacks from it.
  *
- * Processes: fork before cserf_member_new, or exec soon after forking. A child cannot use the
- * member, but keeps its port in use.
+ * Processes: create the member in the process that dispatches it. A forked child must not use its
+ * parent's member, and keeps the port in use until it frees the member, execs or exits. Freeing it
+ * there does not affect the parent, and neither does cserf_member_leave, which returns CSERF_CLOSED.
  *
  * The library installs no signal handlers, and changes nothing in the process except its own
  * descriptors. Only cserf_member_free can block, and only with a snapshot. */
@@ -37,7 +39,7 @@ extern "C" {
 /* --- configuration --- */
 
 /* Setters copy their arguments, and return nothing. If one fails, cserf_member_new reports the
- * first error. NULL or 0 restores the default. */
+ * first error, which includes a `config` of NULL. A value of NULL or 0 restores the default. */
 struct cserf_config;
 
 CSERF_API struct cserf_config *cserf_config_new(void);         /* NULL if memory runs out */
@@ -64,6 +66,22 @@ enum cserf_profile { CSERF_PROFILE_LAN = 0, CSERF_PROFILE_WAN = 1, CSERF_PROFILE
 
 /* Timing profile of the protocol. All members should use the same one. Default: LAN. */
 CSERF_API void cserf_config_set_profile(struct cserf_config *config, enum cserf_profile profile);
+
+/* The next four are the agent's settings of the same names. Since 0.11.0. */
+
+/* How long a suspect member has to respond before it is declared failed, up to an hour. Default: 4 s
+ * with the LAN profile, 30 s with WAN and 3 s with LOCAL. */
+CSERF_API void cserf_config_set_suspicion_time(struct cserf_config *config, uint32_t time_ms);
+
+/* How long a peer's machine may be silent before this member lists it as unreachable, from 200 to
+ * 5,000 ms. 500 suits most networks. Default: off. */
+CSERF_API void cserf_config_set_failover_time(struct cserf_config *config, uint32_t time_ms);
+
+/* Time after which a failed member is reaped, and a user event expires. Default: 24 hours. */
+CSERF_API void cserf_config_set_reconnect_timeout(struct cserf_config *config, uint32_t time_ms);
+
+/* Time after which a member that left gracefully is reaped. Default: 24 hours. */
+CSERF_API void cserf_config_set_tombstone_timeout(struct cserf_config *config, uint32_t time_ms);
 
 /* Adds or changes a tag. A NULL value is the empty string. The encoded tags are limited to 512
  * bytes in total. */
@@ -102,6 +120,22 @@ CSERF_API void cserf_config_on_event(struct cserf_config *config, cserf_event_ca
  * away for too long. With or without it, such a gap is logged as a warning. */
 CSERF_API void cserf_config_on_gap(struct cserf_config *config, cserf_gap_callback *callback,
                                    void *context);
+
+/* Reports that other members may have listed this one as failed or left and taken over its work, as
+ * after a pause or a network partition. Discard what may have become stale, such as a cache. The call
+ * precedes any query that is delivered after the member has found out. One outage can cause several
+ * calls. Since 0.11.0. */
+typedef void cserf_dropped_callback(void *context);
+CSERF_API void cserf_config_on_dropped(struct cserf_config *config,
+                                       cserf_dropped_callback *callback, void *context);
+
+/* Reports that a live peer has become unreachable or is reachable again, as `node->unreachable` says.
+ * It needs a failover time, and is never coalesced. If the peer fails or leaves in between, the second
+ * call comes when it is alive again, unless it has been reaped. The verdict is local, so use it to
+ * steer traffic, and not to decide who owns a key. Since 0.11.0. */
+typedef void cserf_reachability_callback(void *context, const struct cserf_node *node);
+CSERF_API void cserf_config_on_reachability(struct cserf_config *config,
+                                            cserf_reachability_callback *callback, void *context);
 
 /* Receives each log line at `level` or above, as "component: message" without a timestamp or
  * newline. */
@@ -245,8 +279,9 @@ CSERF_API enum cserf_code cserf_member_respond(struct cserf_member *member, uint
 
 /* --- members and status --- */
 
-/* Iterates over the members: start with *position = 0, and stop at NULL. A node returned by these
- * three functions is valid until the next call on this member, so copy what you need to keep. */
+/* Iterates over the members: start with *position = 0, and stop at NULL. Every node returned by these
+ * three functions stays valid and unchanged until the next cserf_member_dispatch or
+ * cserf_member_free. They also return NULL if the member has stopped or memory runs out. */
 CSERF_API const struct cserf_node *cserf_member_next(struct cserf_member *member,
                                                      uint32_t *position);
 CSERF_API const struct cserf_node *cserf_member_find(struct cserf_member *member,
@@ -263,6 +298,16 @@ CSERF_API enum cserf_code cserf_member_rtt(const struct cserf_member *member, co
 /* Status of this member: CSERF_ALIVE, CSERF_LEAVING or CSERF_LEFT, and CSERF_NONE when it has
  * stopped. */
 CSERF_API enum cserf_status cserf_member_status(const struct cserf_member *member);
+
+enum cserf_list_state {
+    CSERF_LIST_USABLE = 0,
+    CSERF_LIST_NOT_JOINED = 1, /* it is still looking for its cluster, or has stopped */
+    CSERF_LIST_ISOLATED = 2    /* it has lost all other members, or stopped waiting for them */
+};
+
+/* Returns whether the member list can be trusted, in constant time. Unless it is usable, the member
+ * may wrongly take itself for the owner of every key. Since 0.11.0. */
+CSERF_API enum cserf_list_state cserf_member_list_state(const struct cserf_member *member);
 
 /* Set `size` before calling cserf_member_stats. The library fills in the fields that both its
  * version and yours have. */

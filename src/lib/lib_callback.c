@@ -70,7 +70,18 @@ const struct cserf_node *node_view_from_member(struct node_view *view,
     if (tag_reader_open(&reader, member->meta))
         while (tag_reader_next(&reader, &key, &value))
             node_view_tag(view, key, value);
-    return node_view_end(view, (enum cserf_status)member->status, member->versions);
+    return node_view_end(view, (enum cserf_status)member->status, member->unreachable,
+                         member->versions);
+}
+
+/* An event does not record whether its member is unreachable, so the member list supplies that. */
+static const struct cserf_node *node_of_event(struct cserf_member *member, struct member_view view)
+{
+    struct member_view listed;
+    view.unreachable = view.status == STATUS_ALIVE &&
+                       serf_find_member(node_serf(member->node), view.name, &listed) &&
+                       listed.unreachable;
+    return node_view_from_member(&member->event_node, &view);
 }
 
 static void deliver_member_events(struct cserf_member *member, const struct effect *changed)
@@ -90,7 +101,7 @@ static void deliver_member_events(struct cserf_member *member, const struct effe
         if (!member->on_event)
             continue;
         struct cserf_event event = {.type = types[changed->members.type],
-                                    .node = node_view_from_member(&member->event_node, view)};
+                                    .node = node_of_event(member, *view)};
         if (event.node)
             member->on_event(member->event_context, &event);
         else
@@ -203,6 +214,7 @@ static void on_event(void *context, const struct effect *event)
         deliver_gap(member, event->missed.count);
         break;
     case EFFECT_QUERY:
+        member_report_drop(member); /* or the program would answer from stale state */
         message = (struct cserf_event){
             .type = CSERF_EVENT_QUERY, .ltime = event->query.ltime, .query = event->query.query};
         deliver_message(member, message, event->query.name, event->query.payload,

@@ -52,7 +52,7 @@ static enum cserf_code check_running(const struct cserf_member *member, struct c
 {
     if (!member->node || member->freed)
         return lib_fail(error, CSERF_CLOSED, "the member has stopped");
-    return CSERF_OK;
+    return member_check_owned(member, error);
 }
 
 /* Checks that the member is running, and registers a pending command in `*wait`. Pass the command
@@ -167,6 +167,7 @@ enum cserf_code cserf_member_leave(struct cserf_member *member, cserf_done_callb
     const struct pending_command from = {
         .done = done, .context = context, .joins_leave = member->leave};
     struct pending_command *wait;
+    member_disown_if_inherited(member); /* an exit handler may leave before it frees */
     enum cserf_code code = begin_submit(member, &from, &wait, error);
     if (code != CSERF_OK)
         return code;

@@ -4,6 +4,7 @@
 
 #include "endpoint.h"
 #include "keyring.h"
+#include "node_timing.h"
 #include "subnet.h"
 #include "text_map.h"
 
@@ -20,6 +21,7 @@ struct cserf_config {
     struct subnet bind_subnet, advertise_subnet; /* if set, the endpoint has only the port */
     bool rejoin_after_leave, retry_watch;
     enum cserf_profile profile;
+    struct node_timing timing;
     struct text_map tags;    /* at most CONFIG_TAGS_MAX, unless `error` is set */
     struct keyring *keyring; /* owned; NULL if there are no keys */
     uint32_t coalesce_period_ms, coalesce_quiet_ms;
@@ -30,6 +32,10 @@ struct cserf_config {
     void *log_context;
     cserf_gap_callback *on_gap;
     void *gap_context;
+    cserf_dropped_callback *on_dropped;
+    void *dropped_context;
+    cserf_reachability_callback *on_reachability;
+    void *reachability_context;
     cserf_keys_callback *on_keys;
     void *keys_context;
     struct cserf_error error; /* the first error from a setter */

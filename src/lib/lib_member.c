@@ -4,6 +4,7 @@
  * one non-blocking iteration of that loop, and all callbacks are made from it. */
 #include "lib_member.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -49,6 +50,7 @@ static void fill(struct node_config *node, struct cserf_member *member,
                  const struct cserf_config *config)
 {
     choose_profile(&node->serf, config->profile);
+    node_timing_apply(&node->serf, config->timing);
     node->serf.swim.keyring = member->keyring;
     node->serf.swim.label = span_text(member->label);
     node->serf.swim.log_level = config->on_log ? (enum log_level)config->log_level : LOG_LEVEL_NONE;
@@ -89,11 +91,14 @@ static enum cserf_code start_node(struct cserf_member *member, const struct cser
         endpoint_address_text(&bound, bind);
     node.bind_address = bind;
     node.serf.swim.name = span_text(config->name ? config->name : host);
+    errno = 0;
     if (encode_tags(config, &meta)) {
         node.serf.swim.meta = buffer_span(&meta);
         member->node = node_new(member->loop, &node, reason);
         if (!is_invalid(&node.serf))
             code = CSERF_SYSTEM;
+    } else if (errno == ENOMEM) {
+        code = CSERF_NO_MEMORY;
     } else {
         buffer_append_text(reason, "Encoded length of tags exceeds limit of 512 bytes");
     }
@@ -106,6 +111,10 @@ static void take_callbacks(struct cserf_member *member, const struct cserf_confi
     member->event_context = config->event_context;
     member->on_gap = config->on_gap;
     member->gap_context = config->gap_context;
+    member->on_dropped = config->on_dropped;
+    member->dropped_context = config->dropped_context;
+    member->on_reachability = config->on_reachability;
+    member->reachability_context = config->reachability_context;
     member->on_log = config->log_level < CSERF_LOG_NONE ? config->on_log : NULL;
     member->log_context = config->log_context;
     member->log_level = (enum log_level)config->log_level;
@@ -118,7 +127,8 @@ static struct cserf_member *member_alloc(const struct cserf_config *config)
     struct cserf_member *member = calloc(1, sizeof *member);
     if (!member)
         return NULL;
-    node_view_init(&member->lookup_node);
+    member->process = getpid();
+    bool has_cache = node_cache_init(&member->lookups);
     node_view_init(&member->event_node);
     buffer_init(&member->text, LIB_ERROR_SIZE_MAX);
     buffer_init(&member->lines, LIB_ERROR_SIZE_MAX);
@@ -130,7 +140,7 @@ static struct cserf_member *member_alloc(const struct cserf_config *config)
         member->keyring = keyring_copy(config->keyring);
     if (config->label)
         member->label = strdup(config->label);
-    if (member->descriptor >= 0 && (member->keyring || !config->keyring) &&
+    if (has_cache && member->loop && (member->keyring || !config->keyring) &&
         (member->label || !config->label))
         return member;
     cserf_member_free(member);
@@ -139,9 +149,9 @@ static struct cserf_member *member_alloc(const struct cserf_config *config)
 
 struct cserf_member *cserf_member_new(const struct cserf_config *config, struct cserf_error *error)
 {
-    if (lib_fail(error, config->error.code, config->error.text) != CSERF_OK)
+    if (config && lib_fail(error, config->error.code, config->error.text) != CSERF_OK)
         return NULL;
-    struct cserf_member *member = member_alloc(config);
+    struct cserf_member *member = config ? member_alloc(config) : NULL;
     if (!member) {
         lib_fail(error, CSERF_NO_MEMORY, "out of memory or file descriptors");
         return NULL;
@@ -149,7 +159,10 @@ struct cserf_member *cserf_member_new(const struct cserf_config *config, struct 
     BUFFER(reason, LIB_ERROR_SIZE_MAX);
     enum cserf_code code = start_node(member, config, &reason);
     if (code != CSERF_OK) {
-        lib_fail_span(error, code, buffer_span(&reason));
+        if (reason.size > 0)
+            lib_fail_span(error, code, buffer_span(&reason));
+        else
+            lib_no_memory(error);
         cserf_member_free(member);
         member = NULL;
     } else {
@@ -164,6 +177,20 @@ struct cserf_member *cserf_member_new(const struct cserf_config *config, struct 
 
 /* --- dispatch and destruction --- */
 
+/* A program that daemonizes carries on in the child, so a dispatch transfers the ownership. */
+void member_disown_if_inherited(struct cserf_member *member)
+{
+    if (member->loop && member->process != getpid())
+        loop_disown(member->loop);
+}
+
+enum cserf_code member_check_owned(const struct cserf_member *member, struct cserf_error *error)
+{
+    if (loop_is_disowned(member->loop))
+        return lib_fail(error, CSERF_CLOSED, "the member belongs to the parent process");
+    return CSERF_OK;
+}
+
 static void destroy(struct cserf_member *member)
 {
     node_free(member->node);
@@ -172,7 +199,8 @@ static void destroy(struct cserf_member *member)
         loop_free(member->loop);
     keyring_free(member->keyring);
     free(member->label);
-    node_view_fini(&member->lookup_node);
+    number_map_free_values(&member->unreachable_peers);
+    node_cache_fini(&member->lookups);
     node_view_fini(&member->event_node);
     buffer_fini(&member->text);
     buffer_fini(&member->lines);
@@ -183,6 +211,7 @@ void cserf_member_free(struct cserf_member *member)
 {
     if (!member)
         return;
+    member_disown_if_inherited(member);
     member->freed = true;
     member->on_event = NULL;
     member->on_gap = NULL;
@@ -204,9 +233,16 @@ enum cserf_code cserf_member_dispatch(struct cserf_member *member, struct cserf_
 {
     if (member->dispatching)
         return lib_fail(error, CSERF_BUSY, "a member can't be dispatched inside its own callback");
+    if (member_check_owned(member, error) != CSERF_OK)
+        return CSERF_CLOSED;
+    member->process = getpid();
+    if (member->node)
+        node_cache_trim(&member->lookups, node_serf(member->node));
     member->dispatching = true;
     member_flush_log(member);
     loop_turn(member->loop, false);
+    member_report_drop(member);
+    member_report_reachability(member);
     member->dispatching = false;
     if (member->freed) {
         destroy(member);
@@ -233,7 +269,7 @@ const struct cserf_node *cserf_member_next(struct cserf_member *member, uint32_t
     struct member_view view;
     if (!member->node || !serf_next_member(node_serf(member->node), position, &view))
         return NULL;
-    return node_view_from_member(&member->lookup_node, &view);
+    return node_cache_get(&member->lookups, &view);
 }
 
 const struct cserf_node *cserf_member_find(struct cserf_member *member, const char *name)
@@ -241,7 +277,7 @@ const struct cserf_node *cserf_member_find(struct cserf_member *member, const ch
     struct member_view view;
     if (!member->node || !serf_find_member(node_serf(member->node), span_text(name), &view))
         return NULL;
-    return node_view_from_member(&member->lookup_node, &view);
+    return node_cache_get(&member->lookups, &view);
 }
 
 const struct cserf_node *cserf_member_self(struct cserf_member *member)
@@ -250,7 +286,7 @@ const struct cserf_node *cserf_member_self(struct cserf_member *member)
     if (!member->node)
         return NULL;
     serf_local_member(node_serf(member->node), &view);
-    return node_view_from_member(&member->lookup_node, &view);
+    return node_cache_get(&member->lookups, &view);
 }
 
 static bool find_coordinate(const struct cserf_member *member, const char *name,
@@ -280,6 +316,17 @@ enum cserf_status cserf_member_status(const struct cserf_member *member)
     static const enum cserf_status statuses[] = {
         [SERF_ALIVE] = CSERF_ALIVE, [SERF_LEAVING] = CSERF_LEAVING, [SERF_LEFT] = CSERF_LEFT};
     return member->node ? statuses[serf_state(node_serf(member->node))] : CSERF_NONE;
+}
+
+enum cserf_list_state cserf_member_list_state(const struct cserf_member *member)
+{
+    static const enum cserf_list_state states[] = {
+        [MEMBER_LIST_USABLE] = CSERF_LIST_USABLE,
+        [MEMBER_LIST_NOT_JOINED] = CSERF_LIST_NOT_JOINED,
+        [MEMBER_LIST_ISOLATED] = CSERF_LIST_ISOLATED,
+    };
+    return member->node ? states[serf_member_list_state(node_serf(member->node))]
+                        : CSERF_LIST_NOT_JOINED;
 }
 
 void cserf_member_stats(const struct cserf_member *member, struct cserf_stats *stats)

@@ -1,16 +1,19 @@
-/* The internals of an embedded member, shared by three files:
+/* The internals of an embedded member, shared by four files:
  *
  *     lib_member.c    lifecycle, dispatch, and reading the member's state
  *     lib_command.c   the commands, user events and queries that the program sends
- *     lib_callback.c  delivers the node's events to the program's callbacks */
+ *     lib_callback.c  delivers the node's events to the program's callbacks
+ *     lib_outage.c    reports that the member was dropped, or that a peer is unreachable */
 #ifndef LIB_LIB_MEMBER_H
 #define LIB_LIB_MEMBER_H
 
-#include "lib_node_view.h"
+#include "continuity.h"
+#include "lib_node_cache.h"
 #include "node.h"
 
 #include <cserf/member.h>
 #include <cserf/types.h>
+#include <sys/types.h>
 
 /* A pending command, and the callback for its completion. */
 struct pending_command {
@@ -32,6 +35,7 @@ struct pending_query {
 };
 
 struct cserf_member {
+    pid_t process; /* that last dispatched it, or else created it */
     struct loop *loop;
     int descriptor;          /* the loop's epoll descriptor */
     struct node *node;       /* NULL once the member has stopped */
@@ -49,19 +53,37 @@ struct cserf_member {
     void *event_context;
     cserf_gap_callback *on_gap;
     void *gap_context;
+    cserf_dropped_callback *on_dropped;
+    void *dropped_context;
+    cserf_reachability_callback *on_reachability;
+    void *reachability_context;
     cserf_log_callback *on_log;
     enum log_level log_level;
     void *log_context;
     cserf_keys_callback *on_keys;
     void *keys_context;
 
-    struct node_view lookup_node; /* the node that a lookup function returned last */
-    struct node_view event_node;  /* the node of the event being delivered */
-    struct buffer text;           /* the other strings of that event */
+    struct continuity continuity;
+    struct change_cursor changes;
+    struct number_map unreachable_peers; /* owned; by slot in the member table */
+
+    struct node_cache lookups;   /* the nodes that the lookup functions have returned */
+    struct node_view event_node; /* the node of the event being delivered */
+    struct buffer text;          /* the other strings of that event */
     /* Log lines for the next dispatch: a level byte and a C string each. */
     struct buffer lines;
     char bound[ENDPOINT_TEXT_SIZE], advertised[ENDPOINT_TEXT_SIZE];
 };
+
+/* lib_member.c */
+/* In a forked child that has not dispatched the member, disowns its loop (loop_disown). */
+void member_disown_if_inherited(struct cserf_member *member);
+/* Returns CSERF_CLOSED if that has happened, and otherwise CSERF_OK. */
+enum cserf_code member_check_owned(const struct cserf_member *member, struct cserf_error *error);
+
+/* lib_outage.c: each makes the callbacks for what has changed since its previous call. */
+void member_report_drop(struct cserf_member *member);
+void member_report_reachability(struct cserf_member *member);
 
 /* lib_callback.c */
 struct node_callbacks member_callbacks(struct cserf_member *member);

@@ -60,7 +60,7 @@ static const char *take(const char **place)
 }
 
 const struct cserf_node *node_view_end(struct node_view *view, enum cserf_status status,
-                                       const uint8_t versions[VERSIONS_SIZE])
+                                       bool unreachable, const uint8_t versions[VERSIONS_SIZE])
 {
     struct cserf_node *node = &view->node;
     if (view->text.failed || !reserve_tags(view))
@@ -74,6 +74,7 @@ const struct cserf_node *node_view_end(struct node_view *view, enum cserf_status
     }
     node->tags = node->tag_count > 0 ? view->tags : NULL;
     node->status = status;
+    node->unreachable = unreachable;
     node->protocol_min = versions[VSN_PROTOCOL_MIN];
     node->protocol_max = versions[VSN_PROTOCOL_MAX];
     node->protocol_current = versions[VSN_PROTOCOL_CURRENT];
@@ -81,4 +82,14 @@ const struct cserf_node *node_view_end(struct node_view *view, enum cserf_status
     node->delegate_max = versions[VSN_DELEGATE_MAX];
     node->delegate_current = versions[VSN_DELEGATE_CURRENT];
     return node;
+}
+
+bool node_view_equal(const struct node_view *one, const struct node_view *other)
+{
+    const struct cserf_node *a = &one->node, *b = &other->node;
+    return span_equal(buffer_span(&one->text), buffer_span(&other->text)) && a->port == b->port &&
+           a->status == b->status && a->unreachable == b->unreachable &&
+           a->protocol_min == b->protocol_min && a->protocol_max == b->protocol_max &&
+           a->protocol_current == b->protocol_current && a->delegate_min == b->delegate_min &&
+           a->delegate_max == b->delegate_max && a->delegate_current == b->delegate_current;
 }

@@ -27,6 +27,9 @@ void node_view_begin(struct node_view *view, struct span name, const struct endp
 void node_view_tag(struct node_view *view, struct span key, struct span value);
 /* Returns the node, which is valid until the view is used again, or NULL if memory ran out. */
 const struct cserf_node *node_view_end(struct node_view *view, enum cserf_status status,
-                                       const uint8_t versions[VERSIONS_SIZE]);
+                                       bool unreachable, const uint8_t versions[VERSIONS_SIZE]);
+
+/* Returns whether two completed nodes have the same contents. */
+bool node_view_equal(const struct node_view *one, const struct node_view *other);
 
 #endif

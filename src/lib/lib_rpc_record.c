@@ -28,7 +28,7 @@ const struct cserf_node *node_view_from_rpc_member(struct node_view *view,
     if (rpc_map_open(&walker, member->tags))
         while (rpc_map_next(&walker, &key, &value))
             node_view_tag(view, key, value);
-    return node_view_end(view, status_of(member->status), versions);
+    return node_view_end(view, status_of(member->status), member->unreachable, versions);
 }
 
 /* --- events --- */

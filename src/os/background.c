@@ -111,10 +111,21 @@ bool background_wait(struct background *background, uint64_t deadline)
     return take_completion(background);
 }
 
+/* The thread exists only in the parent. A job may have left `context` half changed at the fork. */
+static bool free_inherited(struct background *background)
+{
+    bool is_idle = background->state == IDLE;
+    loop_watch_fini(&background->watch);
+    release(background);
+    return is_idle;
+}
+
 bool background_free(struct background *background, background_work *abandoned)
 {
     if (!background)
         return true;
+    if (loop_is_disowned(background->watch.loop))
+        return free_inherited(background);
     pthread_t thread = background->thread;
     int working = WORKING;
     loop_watch_fini(&background->watch);

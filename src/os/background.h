@@ -31,7 +31,7 @@ bool background_wait(struct background *background, uint64_t deadline);
 
 /* Stops and frees the worker; `done` may call this. If a job is still running, returns false
  * without waiting: the worker then keeps `context`, and passes it to `abandoned` when the job
- * completes. NULL is ignored. */
+ * completes, which is never on a disowned loop. NULL is ignored. */
 bool background_free(struct background *background, background_work *abandoned);
 
 #endif

@@ -364,7 +364,8 @@ static void send_what_fits(struct connection *c)
 static void on_loop_free(void *context)
 {
     struct connection *c = context;
-    send_what_fits(c);
+    if (!loop_is_disowned(c->loop))
+        send_what_fits(c);
     connection_free(c);
 }
 

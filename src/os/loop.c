@@ -38,7 +38,7 @@ struct loop {
     uint32_t timer_count; /* initialized timers; each has a place reserved in the heap */
     struct loop_task *deferred, *finishing, *on_free;
     struct loop_task *batch; /* the tasks that run_tasks has yet to run */
-    bool stopped;
+    bool stopped, disowned;
     void *connections;
 };
 
@@ -134,6 +134,16 @@ void loop_free(struct loop *loop)
     free(loop->connections);
     timer_heap_fini(&loop->timers);
     free(loop);
+}
+
+void loop_disown(struct loop *loop)
+{
+    loop->disowned = true;
+}
+
+bool loop_is_disowned(const struct loop *loop)
+{
+    return loop->disowned;
 }
 
 void **loop_connections(struct loop *loop)
@@ -386,7 +396,8 @@ static void remove_watch(struct loop_watch *watch)
     if (!watch->wanted)
         return;
     struct loop *loop = watch->loop;
-    update_epoll(loop, EPOLL_CTL_DEL, watch->descriptor, 0);
+    if (!loop->disowned)
+        update_epoll(loop, EPOLL_CTL_DEL, watch->descriptor, 0);
     loop->watches[watch->descriptor] = NULL;
     loop->watch_count--;
     watch->wanted = watch->pending = 0;

@@ -22,6 +22,12 @@ struct loop *loop_new(void);
  * have been finalized. NULL is ignored. */
 void loop_free(struct loop *loop);
 
+/* Prepares a forked child's copy of the loop for being freed. The parent shares its epoll set,
+ * sockets and files, and has its threads. From now on, whatever is freed must only release memory and
+ * close descriptors, and the loop must not run. */
+void loop_disown(struct loop *loop);
+bool loop_is_disowned(const struct loop *loop);
+
 /* Runs until loop_stop, or until there is nothing left to wait for. */
 void loop_run(struct loop *loop);
 

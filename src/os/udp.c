@@ -237,7 +237,7 @@ void udp_free(struct udp *udp)
         udp->in.freed = true;
         return;
     }
-    if (udp->out.count > 0)
+    if (udp->out.count > 0 && !loop_is_disowned(udp->watch.loop))
         udp_flush(udp);
     loop_task_cancel(&udp->flush);
     loop_task_cancel(&udp->more);

@@ -1,9 +1,10 @@
 patient_profile = '-Wl,--wrap=swim_config_local'
 wrapped = {
   'lib_callback': patient_profile,
+  'lib_embedding': '-Wl,--wrap=node_new',
   'lib_member': [patient_profile, '-Wl,--wrap=serf_retry_join'],
 }
-foreach name : ['lib_callback', 'lib_member', 'lib_rpc']
+foreach name : ['lib_callback', 'lib_embedding', 'lib_member', 'lib_rpc']
   test('test_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [lib, threads, cmocka],
       link_args: wrapped.get(name, [])),
