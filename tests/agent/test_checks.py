@@ -243,6 +243,27 @@ def test_https_checks_verify_the_certificate_of_nginx(cluster, tmp_path):
     assert "hostname mismatch" in results["other-name"].lower()
 
 
+@pytest.mark.parametrize("bundle", ["ssl/certs/ca-certificates.crt", "pki/tls/certs/ca-bundle.crt", "ssl/ca-bundle.pem",
+                                    "ssl/cert.pem", "pki/ca-trust/extracted/pem/tls-ca-bundle.pem"])
+def test_an_https_check_trusts_the_bundle_of_each_distribution(cluster, tmp_path, bundle):
+    certificate, key, port = tmp_path / "etc" / bundle, tmp_path / "key", next_port()
+    certificate.parent.mkdir(parents=True)
+    launcher = ["env", "--unset=SSL_CERT_FILE", "unshare", "--map-root-user", "--mount", "sh", "-c",
+                'mount --bind "$0" /etc && exec "$@"', f"{tmp_path}/etc"]
+    if not shutil.which("openssl") or subprocess.run([*launcher, "true"], check=False, capture_output=True).returncode:
+        pytest.skip("openssl or mount namespaces are not available")
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=web",
+                    "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    with subprocess.Popen(["openssl", "s_server", "-accept", f"127.0.0.1:{port}", "-cert", certificate, "-key", key, "-www"]) as server:
+        try:
+            wait_until(lambda: listening("127.0.0.1", port), "the server listens")
+            agent = cluster.prepare(OURS, "web", config={"checks": {"web": f"https://127.0.0.1:{port}/"}, "check_interval": "1h"})
+            agent.launcher = launcher
+            assert first_results(agent.start(), ["web"]) == {"web": "passing"}
+        finally:
+            server.terminate()
+
+
 def test_a_command_does_not_find_itself_in_the_process_list(cluster):
     name = f"worker-{os.getpid()}"
     checks = {"absent": f"pgrep -f {name}-a > /dev/null || exit 2", "present": f"pgrep -f {name}-b",

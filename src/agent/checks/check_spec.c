@@ -229,9 +229,13 @@ static bool parse_tls(struct check_spec *spec, const struct json_value *options,
 /* Returns the path of the system's CA bundle, or NULL if it has none. */
 static const char *system_ca_file(void)
 {
-    static const char *const paths[] = {"/etc/ssl/certs/ca-certificates.crt",
-                                        "/etc/pki/tls/certs/ca-bundle.crt",
-                                        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
+    static const char *const paths[] = {
+        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Arch */
+        "/etc/pki/tls/certs/ca-bundle.crt",                  /* RHEL */
+        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+        "/etc/ssl/cert.pem",                                 /* Alpine */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora since 44 */
+    };
     const char *chosen = getenv("SSL_CERT_FILE");
     if (chosen && *chosen)
         return chosen;
