@@ -1,10 +1,11 @@
-/* Parses the answers to `show info`, `show stat` and `show ssl cert`. */
+/* Parses the answers to `show info`, `show stat` and `show ssl cert`, and the version. */
 #include "haproxy_answers.h"
 
 #include "address_text.h"
 #include "words.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 enum { TYPE_SERVER = 2 }; /* in the column "type" of `show stat` */
@@ -26,6 +27,20 @@ bool haproxy_time(struct span text, int64_t *unix_time)
         return false;
     *unix_time = timegm(&parts);
     return *unix_time != -1;
+}
+
+struct span haproxy_unsupported_version(struct span output)
+{
+    for (struct span line, rest; take_line(&output, &line);) {
+        if (!span_cut_start(line, "HAProxy version ", &rest) &&
+            !span_cut_start(line, "HA-Proxy version ", &rest)) /* before 2.4 */
+            continue;
+        struct span version = take_field(&rest, "- ");
+        char terminated[sizeof "100.100.100"];
+        snprintf(terminated, sizeof terminated, "%.*s", SPAN_PRINT(version));
+        return strverscmp(terminated, HAPROXY_VERSION_MIN) < 0 ? version : SPAN_EMPTY;
+    }
+    return SPAN_EMPTY;
 }
 
 /* A cell with a comma, such as the text of an error, is quoted. */

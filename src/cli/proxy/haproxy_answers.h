@@ -5,6 +5,8 @@
 
 #include "endpoint.h"
 
+#define HAPROXY_VERSION_MIN "2.6" /* that accepts haproxy.cfg.in */
+
 enum { HAPROXY_CONNECT_TIMEOUT_MS = 250 }; /* as in haproxy.cfg.in */
 
 /* Returns the value in the line "NAME: VALUE" of `show info` or `show ssl cert`, or an empty span. */
@@ -12,6 +14,10 @@ struct span haproxy_field(struct span answer, const char *name);
 
 /* Parses such a value as a time, like "Dec 12 21:20:24 2019 GMT". Returns false if it is none. */
 bool haproxy_time(struct span text, int64_t *unix_time);
+
+/* Parses the output of `haproxy -v`. Returns the version, such as "2.4.22", if it is older than
+ * HAPROXY_VERSION_MIN. Returns an empty span if it is not, or if the output has no version. */
+struct span haproxy_unsupported_version(struct span output);
 
 enum server_state {
     SERVER_UP,

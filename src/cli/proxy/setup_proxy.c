@@ -5,6 +5,7 @@
  * service NAME-proxy, which is how every member learns that it is down. */
 #include "declared_service.h"
 #include "files.h"
+#include "haproxy_answers.h"
 #include "loop.h"
 #include "member_template.h"
 #include "proxy_health.h"
@@ -34,14 +35,38 @@
 
 /* --- validation --- */
 
+/* The version matters only after a rejection, because a user's template may suit an older HAProxy. */
+static bool explain_rejection(const struct proxy_spec *spec, struct span complaint,
+                              struct buffer *error)
+{
+    BUFFER(banner, SYSTEM_OUTPUT_SIZE_MAX);
+    system_capture("haproxy -v", SPAN_EMPTY, &banner);
+    struct span old_version = haproxy_unsupported_version(buffer_span(&banner));
+    if (old_version.size > 0) {
+        buffer_printf(error,
+                      "this machine has HAProxy %.*s, but the proxy needs " HAPROXY_VERSION_MIN
+                      " or later; install a newer one, or run the proxy on another machine",
+                      SPAN_PRINT(old_version));
+        if (!spec->own_template)
+            return false;
+        buffer_append_text(error, ".\n");
+    }
+    buffer_append_text(error, "HAProxy rejects the configuration");
+    if (spec->certificate && span_contains(complaint, spec->certificate))
+        buffer_append_text(error, "; -cert needs a PEM certificate, with its private key in the "
+                                  "same file or in FILE.key");
+    return buffer_refuse(error, ":\n%.*s", SPAN_PRINT(complaint));
+}
+
 static bool check_configuration(const struct proxy_spec *spec, struct span template,
                                 struct buffer *error)
 {
     BUFFER(rendered, RENDERED_SIZE_MAX);
     BUFFER(output, SYSTEM_OUTPUT_SIZE_MAX);
     if (!system_succeeds("command -v haproxy"))
-        return buffer_refuse(
-            error, "haproxy is not installed; on Debian, run \"sudo apt install haproxy\"");
+        return buffer_refuse(error, "haproxy is not installed; install version " HAPROXY_VERSION_MIN
+                                    " or later, for example with \"sudo apt install haproxy\" on "
+                                    "Debian or \"sudo dnf install haproxy\" on Fedora");
     if (spec->certificate && access(spec->certificate, R_OK) != 0)
         return buffer_refuse(error, "cannot read the certificate %s: %s", spec->certificate,
                              strerror(errno));
@@ -51,11 +76,7 @@ static bool check_configuration(const struct proxy_spec *spec, struct span templ
         return buffer_introduce(error, 0, "cannot use the template %s: ", spec->own_template);
     if (system_capture("haproxy -c -f /dev/stdin", buffer_span(&rendered), &output))
         return true;
-    buffer_append_text(error, "HAProxy rejects the configuration");
-    if (spec->certificate && span_contains(buffer_span(&output), spec->certificate))
-        buffer_append_text(error, "; -cert needs a PEM certificate, with its private key in the "
-                                  "same file or in FILE.key");
-    return buffer_refuse(error, ":\n%s", buffer_text(&output));
+    return explain_rejection(spec, buffer_span(&output), error);
 }
 
 static bool check_port_is_free(const struct endpoint *listen, struct buffer *error)

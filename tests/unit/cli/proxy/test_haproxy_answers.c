@@ -70,3 +70,21 @@ TEST(the_relay_is_unreachable_if_it_has_failures_and_no_response)
     assert_false(relay_is_unreachable("web.relay,,2,0,unix,no check,,,0,0,0,0"));
     assert_false(relay_is_unreachable("web,,2,0,10.0.0.2:80,DOWN,,,1,80,0,0"));
 }
+
+TEST(only_a_version_below_the_minimum_is_unsupported)
+{
+    static const char *const cases[][2] = {
+        {"HA-Proxy version 1.8.27-493ce0b 2020/11/06\n", "1.8.27"},
+        {"HA-Proxy version 2.2.9-2+deb11u6 2023/12/23\nStatus: supported\n", "2.2.9"},
+        {"a warning\nHAProxy version 2.5.14 2023/05/02", "2.5.14"},
+        {"HAProxy version 2.6.0-a1efc04 2022/05/31\n", ""},
+        {"HAProxy version 2.10.1\n", ""},
+        {"HAProxy version 3.3-dev1\n", ""},
+        {"HAProxy version 10.0.0\n", ""},
+        {"haproxy: error while loading shared libraries: liblua5.3.so.0\n", ""},
+        {"", ""},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        assert_true(
+            span_equal_text(haproxy_unsupported_version(span_text(cases[i][0])), cases[i][1]));
+}
