@@ -20,9 +20,9 @@ RUN case ${TARGETARCH:=$(dpkg --print-architecture)} in \
 COPY . .
 RUN tools/build-release "$(cat /target)" && image/lay-out "$(cat /target)" /image
 
-# The static binary alone, for systems without a compiler: docker build --target binary --output dist .
+# The static binary and the archive that installs it: docker build --target binary --output dist .
 FROM scratch AS binary
-COPY --from=build /image/minimal/app/serf /
+COPY --from=build /image/binary /
 
 # Only the binary, the CA certificates and their licenses. There is no shell, so event handlers and
 # `kubectl exec ... sh` do not work.

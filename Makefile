@@ -85,7 +85,7 @@ logs: ## print the logs of all replicas, and follow them on a terminal
 
 ##@ Release artifacts
 
-release: ## the static, stripped binary, dist/serf; cross-compile with ARCH=amd64, arm64 or armhf
+release: ## the static binary, dist/serf, and its archive; cross-compile with ARCH=amd64, arm64 or armhf
 	@tools/install-packages build $(addprefix cross-,$(filter-out native,$(ARCH)))
 	@tools/build-release $(ARCH)
 

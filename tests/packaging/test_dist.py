@@ -43,6 +43,7 @@ def test_a_release_has_every_file_and_its_checksum():
     machine = output_of("dpkg", "--print-architecture").strip()
     expected = {*(f"serf-linux-{architecture}" for architecture in EMULATORS), *CHARTS, "serf.yaml", ARCHIVE.name,
                 *(f"serf-linux-{architecture}.debug" for architecture in EMULATORS), "licenses.tar.gz", "SOURCES.txt",
+                *(f"cserf-linux-{architecture}.tar.gz" for architecture in EMULATORS),
                 *(f"{name}_{VERSION}_{machine}.deb" for name in PACKAGES)}
     assert set(os.listdir(RELEASE)) == {*expected, "SHA256SUMS"}
     assert set(output_of("sha256sum", "--check", "SHA256SUMS", cwd=RELEASE).splitlines()) == {f"{name}: OK" for name in expected}
@@ -56,6 +57,13 @@ def test_each_binary_runs_on_its_architecture(architecture):
 @pytest.mark.parametrize("architecture", EMULATORS)
 def test_each_binary_is_hardened_and_has_its_debug_symbols(architecture):
     check_hardened(RELEASE / f"serf-linux-{architecture}", RELEASE / f"serf-linux-{architecture}.debug")
+
+
+@pytest.mark.parametrize("architecture", EMULATORS)
+def test_each_archive_has_the_published_binary_and_the_sources_of_its_libraries(architecture):
+    with tarfile.open(RELEASE / f"cserf-linux-{architecture}.tar.gz") as archive:
+        assert archive.extractfile("bin/serf").read() == (RELEASE / f"serf-linux-{architecture}").read_bytes()
+        assert re.search(rf"(?m)^{architecture} +libc6-dev ", archive.extractfile("share/doc/cserf/SOURCES.txt").read().decode())
 
 
 @pytest.mark.parametrize("name, binary", [("cserf", "usr/bin/serf"), ("libcserf0", "usr/lib/*/libcserf.so.0")])

@@ -15,6 +15,7 @@ import pytest
 from agents import REPOSITORY, wait_until
 from containers import LIMITS, TIGHT, podman, require_image, require_runtime, version
 from hardening import check_link
+from release_archive import ARCHIVE_NAME
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
@@ -102,10 +103,12 @@ def test_the_image_for_the_other_architecture_has_programs_for_it(tmp_path):
     assert f"arch={OTHER}" in (tmp_path / "sbom.cdx.json").read_text("utf-8")
 
 
-def test_the_binary_stage_exports_only_the_static_binary_also_from_the_containerfile(tmp_path):
+def test_the_binary_stage_exports_only_the_static_binary_and_its_archive_also_from_the_containerfile(tmp_path):
     require_image(IMAGE)
     output_of("tools/podman-build", "--file=Containerfile", "--target=binary", f"--output={tmp_path}/dist", ".")
-    assert os.listdir(tmp_path / "dist") == ["serf"]
+    assert sorted(os.listdir(tmp_path / "dist")) == [ARCHIVE_NAME, "serf"]
+    assert {"bin/serf", "share/cserf/serf.dashboard.json", "share/doc/cserf/SOURCES.txt"} <= set(
+        output_of("tar", "--list", "--file", tmp_path / "dist" / ARCHIVE_NAME).split())
     assert "Agent Protocol" in output_of(tmp_path / "dist/serf", "version")
     check_link(tmp_path / "dist/serf")
 

@@ -107,7 +107,7 @@ def test_on_ubuntu_a_target_that_needs_debian_stops_before_it_installs_anything(
     assert re.fullmatch(command, system.advice(*arguments.split()))
 
 
-@pytest.mark.parametrize("arguments", ["build", "up", "check", "test", "deb", "release", "release ARCH=amd64"])
+@pytest.mark.parametrize("arguments", ["build", "up", "check", "test", "deb", "deb ARCH=amd64", "release", "release ARCH=amd64"])
 def test_on_ubuntu_the_other_targets_proceed(system, arguments):
     system.become(UBUNTU, apt=True)
     assert system.advice(*arguments.split()) is None
@@ -123,6 +123,18 @@ def test_only_debian_must_have_packages_of_chromium_and_serf(system, os_release,
     wanted = system.run("tools/install-packages", "test").stderr
     assert "python3-pytest" in wanted and ("chromium" in wanted) == is_debian
     assert system.run("tools/unpack-serf").returncode == is_debian
+
+
+def test_a_package_for_another_architecture_is_refused_in_favor_of_the_archive(system):
+    system.add("uname", '[ "$1" = -m ] && echo x86_64 || echo Linux')
+    system.become("ID=debian\n", apt=True)
+    assert system.advice("deb", "ARCH=x86_64") is None
+    assert system.advice("deb", "ARCH=arm64") == "make release ARCH=arm64"
+    for architecture, archive in (("armhf", "cserf-linux-armhf.tar.gz"), ("aarch64", "cserf-linux-ARCH.tar.gz")):
+        done = system.run("make", "deb", f"ARCH={architecture}")
+        assert done.returncode != 0 and not done.stdout and archive in done.stderr
+    system.become(UBUNTU, apt=True)
+    assert system.advice("deb", "ARCH=arm64") == "docker build --platform linux/arm64 --target binary --output dist ."
 
 
 def test_a_distribution_with_old_libraries_needs_newer_ones_first(system):
@@ -210,6 +222,7 @@ def test_a_checkout_on_windows_keeps_the_line_endings_of_scripts(tmp_path):
 def fake_release_build(system, program):
     system.add("meson", 'mkdir "$2"; echo "$@" >setup')
     write_script(system.tree / "program", program)
+    write_script(system.tree / "tools/build-archive", 'echo "$1" >dist/archive')
     system.add("ninja")
     system.add("strip", f'{shutil.which("cp")} program "$2"')
     write_script(system.tree / "tools/make-sysroot",
@@ -223,6 +236,7 @@ def test_either_architecture_builds_for_both(system, machine, target):
     system.add("dpkg", f"echo {machine}")
     done = system.run(*fake_release_build(system, "exit 0"), target)
     assert done.returncode == 0 and (system.tree / f"dist/serf-{target}").exists(), done.stderr
+    assert (system.tree / "dist/archive").read_text("utf-8") == f"{target}\n"
     assert (f"--cross-file build/sysroot-{target}/" in (system.tree / "setup").read_text("utf-8")) == (machine != target)
 
 

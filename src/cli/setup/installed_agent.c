@@ -31,8 +31,10 @@ static bool inspect_installation(struct setup *setup)
         return buffer_refuse(setup->error,
                              "setpriv is not installed; it is in the package util-linux");
     if (!system_succeeds("systemctl list-unit-files serf-drain.service"))
-        return buffer_refuse(setup->error, "the systemd units of cserf are missing; install the "
-                                           "package, or run \"sudo make install\"");
+        return buffer_refuse(
+            setup->error,
+            "the systemd units of cserf are missing; install the package, unpack the archive with "
+            "\"sudo tar -C /usr -xf cserf-linux-ARCH.tar.gz\", or run \"sudo make install\"");
     if (!system_capture("systemctl show --property=ExecStart,User serf.service", SPAN_EMPTY,
                         &output))
         return buffer_refuse(setup->error, "systemctl failed: %s", buffer_text(&output));
