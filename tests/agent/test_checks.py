@@ -252,9 +252,11 @@ def test_an_https_check_trusts_the_bundle_of_each_distribution(cluster, tmp_path
                 'mount --bind "$0" /etc && exec "$@"', f"{tmp_path}/etc"]
     if not shutil.which("openssl") or subprocess.run([*launcher, "true"], check=False, capture_output=True).returncode:
         pytest.skip("openssl or mount namespaces are not available")
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=web",
-                    "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate], check=True, capture_output=True)
-    with subprocess.Popen(["openssl", "s_server", "-accept", f"127.0.0.1:{port}", "-cert", certificate, "-key", key, "-www"]) as server:
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                    "-subj", "/CN=web", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate],
+                   check=True, capture_output=True)
+    with subprocess.Popen(["openssl", "s_server", "-accept", f"127.0.0.1:{port}", "-www",
+                           "-cert", certificate, "-key", key]) as server:
         try:
             wait_until(lambda: listening("127.0.0.1", port), "the server listens")
             agent = cluster.prepare(OURS, "web", config={"checks": {"web": f"https://127.0.0.1:{port}/"}, "check_interval": "1h"})
