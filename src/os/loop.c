@@ -415,8 +415,10 @@ bool loop_watch_set(struct loop_watch *watch, int wanted)
     if (wanted == watch->wanted)
         return true;
     struct loop *loop = watch->loop;
+    if (!loop)
+        return false;
     int operation = watch->wanted ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
-    if (!wanted || !loop || !update_epoll(loop, operation, watch->descriptor, wanted)) {
+    if (!wanted || !update_epoll(loop, operation, watch->descriptor, wanted)) {
         remove_watch(watch);
         return !wanted;
     }

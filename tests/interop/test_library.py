@@ -75,3 +75,10 @@ def test_an_rpc_client_inside_a_program_speaks_over_a_unix_socket(cluster, tmp_p
 def test_examples_are_short():
     for path in sorted(Path(REPOSITORY / "examples").glob("*.c")):
         assert len(path.read_text("utf-8").splitlines()) < 100, path
+
+
+def test_status_says_why_an_embedded_member_sends_no_report(cluster, tmp_path):
+    agent = cluster.agent(OURS, "agent")
+    with ExampleMember(MEMBER, tmp_path, "embedded", agent):
+        cluster.wait_members({"agent": "alive", "embedded": "alive"})
+        assert re.search(r"(?m)^No report +from members that embed libcserf.*: embedded$", agent.cli("status", "-all"))

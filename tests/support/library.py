@@ -10,17 +10,20 @@ from agents import AGREE_SECONDS, OURS, REPOSITORY, _die_with_parent, environmen
 _beside = Path(OURS.path).resolve().parent
 BUILD = _beside if (_beside / "examples/example-member").exists() else REPOSITORY / "build"
 MEMBER, RPC = BUILD / "examples/example-member", BUILD / "examples/example-rpc"
+LIBRARY = BUILD / "src/lib"
+LINK_SHARED = [f"-L{LIBRARY}", f"-Wl,-rpath,{LIBRARY}", "-lcserf"]
+CACHE_SOURCE = Path(__file__).with_name("sharded_cache.c")
 
 
 class ExampleMember:
     """examples/member.c: commands go to its standard input, what it prints into a file."""
 
-    def __init__(self, program, directory, name, *peers, env=None):
-        self.name, self.address = name, f"{next_host()}:7946"
+    def __init__(self, program, directory, name, *peers, env=None, host=None, launcher=()):
+        self.name, self.address = name, f"{host or next_host()}:7946"
         self.path = Path(directory) / f"{name}.out"
         with open(self.path, "wb") as output:
             self.process = subprocess.Popen(
-                [program, name, self.address, *[peer.address for peer in peers]],
+                [*launcher, program, name, self.address, *[peer.address for peer in peers]],
                 stdin=subprocess.PIPE, stdout=output, stderr=subprocess.STDOUT,
                 env={**environment(), **(env or {})}, preexec_fn=_die_with_parent, text=True)
 
@@ -59,3 +62,9 @@ def run_rpc(program, agent, env=None):
 
 def is_sanitized(path):
     return b"__asan_init" in Path(path).read_bytes() if os.path.exists(path) else False
+
+
+def compile_program(directory, source, *libraries):
+    program = Path(directory) / "program"
+    subprocess.run(["cc", f"-I{REPOSITORY}/include", source, "-o", program, *libraries], check=True)
+    return program

@@ -3,6 +3,7 @@
 
 #include "leak_check.h"
 #include "lib_member.h"
+#include "lib_rpc.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -189,6 +190,17 @@ TEST_F(lookups_do_not_accumulate_nodes, start_both, stop_both)
         cserf_member_dispatch(b, NULL);
     }
     assert_true(b->lookups.by_hash.count < 40);
+}
+
+TEST(a_node_from_an_agent_says_whether_it_is_unreachable)
+{
+    struct node_view view;
+    struct rpc_member member = {.name = span_text("a"), .unreachable = true};
+    node_view_init(&view);
+    assert_true(node_view_from_rpc_member(&view, &member)->unreachable);
+    member.unreachable = false;
+    assert_false(node_view_from_rpc_member(&view, &member)->unreachable);
+    node_view_fini(&view);
 }
 
 /* --- forking --- */
