@@ -41,7 +41,7 @@ struct job_state {
 };
 
 /* Writes the name that follows JOB_TAG_PREFIX for the job with this -key, and returns `name`. All
- * tags of a member share 512 bytes, so anything but a short, plain key is hashed. */
+ * tags of a member may have to fit in 512 bytes, so anything but a short, plain key is hashed. */
 const char *job_name_of_key(const char *key, char name[JOB_NAME_SIZE]);
 /* Writes a name of the form "#1a2b3c4d", which is a hash of both texts, and returns `name`. */
 const char *job_name_of_hash(struct span first, struct span second, char name[JOB_NAME_SIZE]);
