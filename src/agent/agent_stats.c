@@ -200,6 +200,7 @@ void agent_local_health(void *context, struct local_health *health)
         .expected_jobs = agent->config.expects_jobs ? &agent->config.expect_jobs : NULL,
         .refused_tags = rpc_server_refused_tags(agent->rpc),
         .left_out_tags = agent->tags.held_left_out,
+        .needs_large_tags = agent->tags.needs_large,
         .misplaced_listeners = agent->listener_audit.confirmed,
         .awaiting_restart = agent->awaiting_restart,
         .releases = agent->versions.releases,

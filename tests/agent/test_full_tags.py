@@ -91,3 +91,24 @@ def test_every_agent_names_the_member_that_cannot_see_a_large_one(cluster, tmp_p
     old.start()
     cluster.wait_all_alive()
     wait_kinds(large)
+
+
+def test_a_reload_that_trades_a_service_for_a_tag_is_applied_in_full(cluster):
+    tags = {"note": "x" * 440}
+    agent = cluster.agent(OURS, "web-1", profile="local", config={"tags": tags, "services": {"web": 8000, "a" * 40: 8001}})
+    old_agent(cluster, agent)
+    agent.reload(services={"web": 8000}, tags=tags | {"zone": "z" * 30})
+    assert set(agent.members()["web-1"]["tags"]) == {"note", "zone", "svc:web"}
+
+
+def test_a_machine_whose_drain_an_older_member_would_miss_says_so(cluster):
+    """With this note, the tags have 513 bytes during maintenance."""
+    agent = cluster.agent(OURS, "web-1", profile="local", config={"tags": {"note": "x" * 468}, "services": {"web": 8000}})
+    old = old_agent(cluster, agent)
+    cluster.wait_status("web-1", "alive", agents=[old])
+    finding, = wait_kinds(agent, "tags-rejected")
+    assert finding["members"] == ["old-1"] and "would miss a drain of web-1" in finding["what"]
+    agent.reload(tags={"note": "x" * 467})
+    wait_kinds(agent)
+    agent.cli("maint", "-enable")
+    wait_until(lambda: "serf:maint" in old.members()["web-1"]["tags"], "the older member sees the drain")

@@ -147,6 +147,17 @@ static struct finding *add_rejection(const struct name_list *rejecting,
                         "%s, whose tags exceed %d bytes", buffer_text(&text), META_SIZE_MAX);
 }
 
+/* The tags that this member advertises still fit, so no other member can tell. */
+static void add_future_rejection(const struct diagnose_input *input,
+                                 const struct name_list *rejecting, struct findings *findings)
+{
+    BUFFER(names, TEXT_SIZE_MAX);
+    append_first(&names, rejecting);
+    findings_add(findings, FINDING_TAGS_REJECTED, true, 0, members_of(rejecting),
+                 "%s would miss a drain of %.*s, whose tags then exceed %d bytes",
+                 buffer_text(&names), SPAN_PRINT(input->node_name), META_SIZE_MAX);
+}
+
 static void find_earlier_releases(const struct diagnose_input *input, struct findings *findings)
 {
     struct name_list earlier = {0}, large = {0};
@@ -161,6 +172,8 @@ static void find_earlier_releases(const struct diagnose_input *input, struct fin
             add_name(&large, member.name);
     if (large.total > 0)
         add_rejection(&earlier, &large, findings);
+    else if (input->local.needs_large_tags)
+        add_future_rejection(input, &earlier, findings);
 }
 
 static void find_rejecting_program(const struct diagnose_input *input, struct findings *findings)

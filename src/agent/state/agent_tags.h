@@ -27,6 +27,7 @@ struct agent_tags {
     struct text_map held_order;    /* the keys of `held`, under serial numbers of a fixed width */
     uint64_t held_serial;          /* the last of those numbers */
     struct buffer meta;            /* as last given to the core, with any short form */
+    bool needs_large; /* no short form would fit in every state, whatever the present size */
     bool has_short_form;
     bool is_shortened; /* that form is in effect, because a member may not accept the full one */
     struct state_file *file; /* NULL without tags_file */
@@ -59,8 +60,8 @@ bool agent_tags_check_fit(const struct agent_tags *tags, const struct text_map *
 /* Returns whether there is space for the tag that puts the machine into maintenance. */
 bool agent_tags_can_add_maintenance(const struct agent_tags *tags);
 
-/* Replaces the user's tags and broadcasts them. Takes ownership of the contents of `map` and leaves it
- * empty. `done` may be NULL, and may be called before this returns. */
+/* Replaces the user's tags and broadcasts them. `map` must have passed agent_tags_check_fit. Takes
+ * its contents and leaves it empty. `done` may be NULL, and may be called before this returns. */
 void agent_tags_replace(struct agent_tags *tags, struct text_map *map, node_done *done,
                         void *context);
 
