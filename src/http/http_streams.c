@@ -133,6 +133,12 @@ uint32_t http_streams_count(const struct http_streams *streams)
     return streams->count;
 }
 
+void http_streams_allow_burst(struct http_streams *streams, size_t size)
+{
+    for (struct stream *stream = streams->first; stream; stream = stream->next)
+        connection_allow_burst(stream->connection, size);
+}
+
 void http_streams_write(struct http_streams *streams, struct span bytes)
 {
     for (struct stream *stream = streams->first, *next; stream; stream = next) {

@@ -36,6 +36,8 @@ bool http_streams_subscribe(struct http_streams *streams, struct http_exchange *
                             const char *type, struct span start);
 
 uint32_t http_streams_count(const struct http_streams *streams);
+/* Calls connection_allow_burst for all subscribers. */
+void http_streams_allow_burst(struct http_streams *streams, size_t size);
 /* Sends `bytes` to all subscribers. */
 void http_streams_write(struct http_streams *streams, struct span bytes);
 

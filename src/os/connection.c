@@ -54,6 +54,7 @@ struct connection {
     struct endpoint local, remote;
     struct byte_queue out;
     size_t write_limit;
+    size_t burst; /* see connection_allow_burst */
     unsigned held;
     bool freed;
     bool reading; /* the owner has not paused reading */
@@ -338,6 +339,7 @@ static void flush(struct connection *c)
     watch_for(c);
     if (!alive(c) || connection_unsent(c) > 0)
         return;
+    c->burst = 0;
     if (c->callbacks.drained)
         c->callbacks.drained(c->callbacks.context);
     if (alive(c))
@@ -374,8 +376,7 @@ bool connection_write(struct connection *c, struct span bytes)
     assert(!c->freed && !c->lingering);
     if (c->state == FAILED || bytes.size == 0)
         return true;
-    size_t unsent = connection_unsent(c);
-    if (bytes.size > c->write_limit || unsent > c->write_limit - bytes.size)
+    if (bytes.size > c->write_limit || connection_backlog(c) > c->write_limit - bytes.size)
         return false;
     if (!byte_queue_append(&c->out, bytes))
         return false;
@@ -399,6 +400,17 @@ void connection_set_kernel_limit(struct connection *c, size_t size)
 size_t connection_unsent(const struct connection *c)
 {
     return c->out.size;
+}
+
+void connection_allow_burst(struct connection *c, size_t size)
+{
+    c->burst = size < CONNECTION_BURST_MAX - c->burst ? c->burst + size : CONNECTION_BURST_MAX;
+}
+
+size_t connection_backlog(const struct connection *c)
+{
+    size_t unsent = connection_unsent(c);
+    return unsent > c->burst ? unsent - c->burst : 0;
 }
 
 size_t connection_undelivered(const struct connection *c)

@@ -16,6 +16,7 @@ struct connection;
 enum {
     CONNECTION_READ_SIZE = 64 * 1024,        /* the most that one `received` call delivers */
     CONNECTION_WRITE_MAX = 64 * 1024 * 1024, /* the default limit on unsent bytes */
+    CONNECTION_BURST_MAX = 24 * 1024 * 1024, /* the large tags of a whole cluster, as JSON */
     CONNECTION_TEXT_SIZE = 56,
 };
 
@@ -63,6 +64,12 @@ void connection_close(struct connection *connection, uint64_t timeout);
  * On a failed connection, it discards the bytes and returns true. */
 bool connection_write(struct connection *connection, struct span bytes);
 void connection_set_write_limit(struct connection *connection, size_t limit);
+
+/* Exempts `size` more bytes from the write limit until the queue has drained, up to a total of
+ * CONNECTION_BURST_MAX. Nothing is sent within a loop turn, so a burst does not show a slow peer. */
+void connection_allow_burst(struct connection *connection, size_t size);
+/* Like connection_unsent, without the exempt bytes. */
+size_t connection_backlog(const struct connection *connection);
 
 /* Returns the number of queued bytes that the kernel has not accepted yet. */
 size_t connection_unsent(const struct connection *connection);

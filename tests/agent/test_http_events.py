@@ -6,7 +6,10 @@ import socket
 
 import pytest
 
-from agents import AGREE_SECONDS, OURS, next_port, wait_until
+import protocol as p
+from agents import AGREE_SECONDS, OURS, next_host, next_port, wait_until
+from large_tags import services_of
+from rpc import RpcClient
 
 TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"
 
@@ -74,6 +77,34 @@ def test_member_changes_are_streamed_as_they_happen(cluster):
     other.leave()
     assert events.wait(event="member-leave")["status"] == "left"
     events.close()
+
+
+def add_large_members(agent):
+    """Makes 300 members with 2 MB of tags join at once, and returns their names."""
+    meta = b"\xff" + p.pack({f"svc:{name}": f"{port}:passing" for name, port in services_of(80).items()})
+    host, names = next_host(), [f"web-{number}" for number in range(300)]
+    p.exchange(agent, p.push_pull([p.node_state(name, host, port=20000 + number, meta=meta, versions=bytes([1, 101, 2, 2, 5, 5]))
+                                   for number, name in enumerate(names)]))
+    return names
+
+
+def test_an_event_about_many_large_members_does_not_disconnect_a_subscriber(cluster):
+    agent, port = start(cluster, config={"enable_compression": False})
+    events = Events(agent.host, port)
+    names = add_large_members(agent)
+    for name in names:
+        assert len(events.wait(name=name)["tags"]) == 160
+    assert set(names) <= set(listed(agent, port)) & set(agent.members())
+    events.close()
+
+
+def test_an_event_about_many_large_members_does_not_cost_an_rpc_client_its_next_record(cluster):
+    agent, _ = start(cluster, config={"enable_compression": False})
+    with RpcClient(agent).stream("*").stream("*") as client:
+        last = add_large_members(agent)[-1].encode()
+        for _ in range(2):
+            while all(member["Name"] != last for member in client.next_record()["Members"]):
+                assert not agent.log_lines("Dropping event")
 
 
 @pytest.mark.reloads("http_event_payloads")

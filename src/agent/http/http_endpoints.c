@@ -193,9 +193,11 @@ static void write_to_streams(void *streams, struct span message)
 
 void http_endpoints_send_event(struct http_endpoints *endpoints, const struct effect *event)
 {
-    if (endpoints && http_streams_count(endpoints->event_streams) > 0)
-        event_feed_format(event, time(NULL), *endpoints->config.event_payloads, write_to_streams,
-                          endpoints->event_streams);
+    if (!endpoints || http_streams_count(endpoints->event_streams) == 0)
+        return;
+    http_streams_allow_burst(endpoints->event_streams, effect_large_members_size(event));
+    event_feed_format(event, time(NULL), *endpoints->config.event_payloads, write_to_streams,
+                      endpoints->event_streams);
 }
 
 static void on_stream_dropped(void *log, const char *client)

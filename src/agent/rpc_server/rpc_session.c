@@ -104,7 +104,7 @@ static void log_drop(struct rpc_session *session, const char *what)
 
 static bool too_slow(const struct rpc_session *session)
 {
-    return session->closing || connection_unsent(session->connection) > RPC_UNREAD_SIZE_MAX;
+    return session->closing || connection_backlog(session->connection) > RPC_UNREAD_SIZE_MAX;
 }
 
 bool rpc_session_takes_record(struct rpc_session *session, const char *what)

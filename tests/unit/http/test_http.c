@@ -368,6 +368,26 @@ static void write_part_to_streams(void)
         loop_turn(loop, false);
 }
 
+TEST_F(a_burst_is_limited_and_allowed_only_until_the_stream_has_drained, begin, end)
+{
+    for (int round = 0; round < 2; round++) {
+        struct connection *client = ask_and_wait("GET /stream HTTP/1.1\r\n\r\n");
+        size_t size = 0, limit = HTTP_STREAM_UNSENT_MAX;
+        http_streams_allow_burst(streams, CONNECTION_BURST_MAX);
+        http_streams_allow_burst(streams, CONNECTION_BURST_MAX);
+        if (round == 0) {
+            limit += CONNECTION_BURST_MAX;
+        } else {
+            http_streams_write(streams, span_text("short"));
+            turn_until_quiet();
+        }
+        for (; http_streams_count(streams) > 0; size += LONG_PART_SIZE)
+            http_streams_write(streams, span_make(page, LONG_PART_SIZE));
+        assert_in_range(size, limit, limit + LONG_PART_SIZE);
+        connection_free(client);
+    }
+}
+
 TEST_F(a_stream_that_nobody_reads_is_dropped, begin, end)
 {
     size_t taken_by_kernel = 0;
