@@ -410,7 +410,8 @@ bool serf_found_only_self(const struct serf *serf);
 enum member_list_state serf_member_list_state(const struct serf *serf);
 
 /* Returns whether other members are listed, but no push/pull has been merged yet. Gossip for a
- * restarted member can overtake the reply to its join, and the list then lacks most of the cluster. */
+ * restarted member can overtake the reply to its join, and the list then lacks most of the cluster.
+ * A state that leaves out large tags does not count. */
 bool serf_knows_only_gossip(const struct serf *serf);
 
 /* A seed address at which an agent answers that is not in this cluster (seed_members.h). */

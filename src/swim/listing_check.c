@@ -124,6 +124,11 @@ void listing_check_on_ping(struct swim *swim, const struct ping_message *ping)
     note_listed_by(swim, &sender);
 }
 
+void listing_check_on_upgrade(struct swim *swim, const struct endpoint *peer)
+{
+    note_listed_by(swim, peer);
+}
+
 static void repeat_if_due(struct swim *swim, struct omitting_peer *peer, uint32_t replies_max)
 {
     if (peer->since == 0 || peer->replies >= replies_max || peer->repeated || !is_due(swim, peer) ||

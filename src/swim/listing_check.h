@@ -45,6 +45,9 @@ bool listing_check_large_meta(struct swim *swim, const struct swim_stream *strea
 /* A ping for the local member has arrived, so its sender lists it. */
 void listing_check_on_ping(struct swim *swim, const struct ping_message *ping);
 
+/* The peer has begun to accept large metadata, so the earlier replies prove nothing any more. */
+void listing_check_on_upgrade(struct swim *swim, const struct endpoint *peer);
+
 /* Repeats a push/pull if one is due. Call it once per probe interval. */
 void listing_check_on_tick(struct swim *swim);
 

@@ -36,12 +36,21 @@ void local_meta_on_fetched(struct swim *swim)
     timer_cancel(&swim->core->timers, &swim->local_meta.unfetched_timer);
 }
 
+static bool could_fetch(const void *context, uint32_t member)
+{
+    const struct core *core = context;
+    const struct member_record *record = member_at(&core->table, member);
+    return member != core->self && record->in_swim && record->state == NODE_ALIVE &&
+           !may_reject(record);
+}
+
 void local_meta_on_unfetched(struct swim *swim)
 {
-    if (!meta_is_large(identity_meta(local_identity(swim))) || !all_accept(swim))
-        return; /* Other kinds of members never fetch. */
+    if (!meta_is_large(identity_meta(local_identity(swim))))
+        return;
     uint32_t peer;
-    if (core_pick_alive(swim->core, 1, &peer, MEMBER_NONE) == 0)
+    if (member_table_pick(&swim->core->table, &swim->core->random, 1, &peer, could_fetch,
+                          swim->core) == 0)
         return;
     const struct endpoint to = member_endpoint(&swim->core->table, peer);
     swim_push_pull_with(swim, &to);

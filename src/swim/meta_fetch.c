@@ -43,7 +43,15 @@ static bool is_being_fetched(const struct swim *swim, const struct alive_message
     return false;
 }
 
-/* At the limit, the oldest fetch is given up if it is overdue. */
+/* A round trip may take up to the probe timeout. Connecting takes one, and the reply another, or
+ * two if a segment is lost. */
+static uint64_t gives_way_at(const struct swim *swim, const struct swim_stream *fetch)
+{
+    uint64_t round_trips = fetch->stage == STREAM_STAGE_CONNECTING ? 1 : 3;
+    return fetch->started + round_trips * swim->config.probe_timeout;
+}
+
+/* At the limit, a fetch that is stuck is given up. */
 static bool reserve_fetch(struct swim *swim)
 {
     const struct swim_stream *oldest = NULL;
@@ -52,12 +60,12 @@ static bool reserve_fetch(struct swim *swim)
         if (stream->kind != STREAM_KIND_META_FETCH)
             continue;
         count++;
-        if (!oldest || stream->started < oldest->started)
+        if (!oldest || gives_way_at(swim, stream) < gives_way_at(swim, oldest))
             oldest = stream;
     }
     if (!oldest || count < META_FETCHES_MAX)
         return true;
-    if (!is_overdue(swim, oldest))
+    if (swim->core->now < gives_way_at(swim, oldest))
         return false;
     stream_table_close(swim, oldest->id);
     return true;

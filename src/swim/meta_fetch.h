@@ -22,7 +22,8 @@ struct meta_fetches {
     struct waiting_fetch *waiting; /* owned; a list, the oldest first */
 };
 
-/* Starts the waiting fetches for which there is a stream now. Call it once per probe interval. */
+/* Starts the waiting fetches for which there is a stream now. Call it once per probe interval,
+ * and when a connection has failed. It may close other fetches. */
 void meta_fetch_resume(struct swim *swim);
 void meta_fetch_fini(struct swim *swim);
 

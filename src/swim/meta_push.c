@@ -19,20 +19,28 @@ static bool pushes_itself(const struct swim *swim)
     return is_pushed(member_at(&swim->core->table, swim->core->self));
 }
 
-static bool is_recipient(const struct member_record *record)
+static bool takes_pushes(const struct member_record *record)
 {
-    return member_is_live(record) &&
+    return record->in_swim &&
            large_meta_support_of(identity_versions(identity_of(record->identity))) ==
                LARGE_META_UNKNOWN;
 }
 
+static bool is_recipient(const struct member_record *record)
+{
+    return member_is_live(record) && takes_pushes(record);
+}
+
+/* Prefers a live member to a departed one that had the same address. */
 static struct member_record *find_recipient(const struct swim *swim, const struct endpoint *address)
 {
     const struct member_table *table = &swim->core->table;
+    struct member_record *found = NULL;
     for (uint32_t member = 0; member < table->slot_count; member++)
-        if (is_recipient(member_at(table, member)) && member_is_at(table, member, address))
-            return member_at(table, member);
-    return NULL;
+        if (takes_pushes(member_at(table, member)) && member_is_at(table, member, address) &&
+            (!found || !member_is_live(found)))
+            found = member_at(table, member);
+    return found;
 }
 
 /* Starts the waiting pushes at `time`, unless they are due earlier. */
@@ -99,8 +107,9 @@ void meta_push_on_timer(struct swim *swim)
     for (uint32_t step = 1; step <= table->slot_count && count < META_PUSHES_MAX; step++) {
         uint32_t member = (last + step) % table->slot_count;
         struct member_record *record = member_at(table, member);
-        bool is_waiting = record->awaits_omitted || (record->awaits_push && pushes_self);
-        if (!is_waiting || !is_recipient(record))
+        bool is_waiting = record->awaits_omitted ||
+                          (record->awaits_push && pushes_self && member_is_live(record));
+        if (!is_waiting || !takes_pushes(record))
             continue;
         struct endpoint to = member_endpoint(table, member);
         if (count_pushes(swim, &to) > 0)

@@ -24,7 +24,8 @@ void meta_push_to(struct swim *swim, uint32_t member);
 void meta_push_to_all(struct swim *swim);
 
 /* Pushes all members that the reply to a join from this address has left out. Does nothing unless
- * a live member has that address. */
+ * a known member has that address. It need not be live: one that returns has to refute its
+ * departure first, and may have no other peers to send that to. */
 void meta_push_omitted(struct swim *swim, const struct endpoint *to);
 
 /* Sends the members on a stream that has just connected. Returns false if memory runs out. */

@@ -20,13 +20,38 @@ static bool requester_accepts(const struct swim_stream *stream)
     return all_accept;
 }
 
+/* Returns whether the request lists only its sender, and that may be a HashiCorp agent. */
+static bool read_lone_requester(const struct swim_stream *stream, struct push_node_state *node)
+{
+    struct push_pull_reader request;
+    return push_pull_open(&request, stream_reader_message(&stream->reader)) &&
+           request.header.nodes == 1 && push_pull_next(&request, node) &&
+           large_meta_support_of(node->versions) == LARGE_META_UNKNOWN;
+}
+
+/* Such a requester could not refute what we know of its previous instance. One that refuses the
+ * full state loses nothing, since it could list no live member anyway. */
+static bool would_leave_requester_alone(const struct member_table *table,
+                                        const struct swim_stream *stream)
+{
+    struct push_node_state requester;
+    if (!read_lone_requester(stream, &requester))
+        return false;
+    for (uint32_t member = 0; member < table->slot_count; member++)
+        if (member_is_live(member_at(table, member)) &&
+            !meta_needs_large(identity_meta(member_identity(table, member))) &&
+            !span_equal(member_name(table, member), requester.name))
+            return false;
+    return true;
+}
+
 bool short_state_is_needed(const struct swim *swim, const struct swim_stream *stream)
 {
     const struct member_table *table = &swim->core->table;
     if (table->large_meta_bytes == 0)
         return false;
     if (stream->kind == STREAM_KIND_INCOMING)
-        return !requester_accepts(stream);
+        return !requester_accepts(stream) && !would_leave_requester_alone(table, stream);
     if (meta_needs_large(identity_meta(local_identity(swim))))
         return false; /* a member cannot join without listing itself */
     uint32_t peer = core_alive_member_at(swim->core, &stream->remote);
@@ -66,13 +91,9 @@ void short_state_write_member(const struct member_record *record, enum node_stat
 /* The omitted members push to each agent that arrives, but do not notice a quick restart. */
 static void follow_up_reply(struct swim *swim, const struct swim_stream *stream)
 {
-    struct push_pull_reader request;
     struct push_node_state node;
-    if (!push_pull_open(&request, stream_reader_message(&stream->reader)) ||
-        request.header.nodes != 1 || !push_pull_next(&request, &node))
-        return;
     struct endpoint requester;
-    if (large_meta_support_of(node.versions) == LARGE_META_UNKNOWN &&
+    if (read_lone_requester(stream, &node) &&
         endpoint_from_bytes(&requester, node.address, node.port) &&
         short_state_count_omitted(swim) > 0 &&
         rate_limit_third_party_reply(swim, source_bucket(&swim->core->pool->key, &stream->remote)))
@@ -85,4 +106,36 @@ void short_state_follow_up(struct swim *swim, const struct swim_stream *stream)
         follow_up_reply(swim, stream);
     else if (!stream->push_pull.reached_self)
         swim_push_pull_with(swim, &stream->remote);
+}
+
+/* --- the receiver --- */
+
+static bool is_own_state(const struct swim *swim, const struct swim_stream *stream)
+{
+    if (stream->kind != STREAM_KIND_INCOMING)
+        return stream->push_pull.reached_self;
+    return stream_first_listed_member(swim, stream) == swim->core->self;
+}
+
+void short_state_on_merged(struct swim *swim, const struct swim_stream *stream)
+{
+    if (is_own_state(swim, stream))
+        return;
+    if (stream->push_pull.merge.nodes.header.is_short)
+        swim->short_state.has_short = true;
+    else
+        swim->short_state.has_full = true;
+}
+
+bool swim_has_only_short_state(const struct swim *swim)
+{
+    return swim->short_state.has_short && !swim->short_state.has_full;
+}
+
+void short_state_on_tick(struct swim *swim)
+{
+    if (!swim_has_only_short_state(swim) || swim->short_state.requests == FULL_STATE_REQUESTS_MAX)
+        return;
+    swim->short_state.requests++;
+    swim_request_push_pull(swim, PUSH_PULL_SHORT_STATE);
 }

@@ -154,7 +154,7 @@ static enum error_code problem_code(const struct stream_problem *problem)
     return ERROR_UNSPECIFIED;
 }
 
-static uint32_t first_listed_member(const struct swim *swim, const struct swim_stream *stream)
+uint32_t stream_first_listed_member(const struct swim *swim, const struct swim_stream *stream)
 {
     struct push_pull_reader reply;
     struct push_node_state node;
@@ -175,7 +175,7 @@ void stream_report_join(struct swim *swim, const struct swim_stream *stream, con
                  .refused = error && stream->stage != STREAM_STAGE_CONNECTING,
                  .silent = error && !timer_armed(&stream->timer) && stream->reader.raw.size == 0,
                  .new_members = stream->push_pull.new_members,
-                 .first_member = error ? MEMBER_NONE : first_listed_member(swim, stream),
+                 .first_member = error ? MEMBER_NONE : stream_first_listed_member(swim, stream),
                  .error = span_text(error),
                  .code = problem_code(&stream->reader.problem)},
     };

@@ -169,7 +169,7 @@ TEST(changes_and_refutations_reach_more_serf_agents_than_there_are_pushes_at_onc
 
 TEST(serf_agent_that_restarts_unnoticed_lists_large_members_at_once)
 {
-    form_cluster(3, 1);
+    form_cluster(3, 2);
     network_kill(network, &network->hosts[3]);
     start(3, false);
     network_run(network, MS(30));
@@ -258,5 +258,107 @@ TEST(duplicate_of_a_large_member_loses_the_vote)
     network_run(network, SECONDS(30));
     assert_true(duplicate->stopped);
     assert_false(network->hosts[1].stopped);
+    network_free(network);
+}
+
+static void assert_serf_agent_returns(bool leaves, const char *address)
+{
+    form_cluster(3, 1);
+    if (leaves) {
+        host_leave(network, &network->hosts[3]);
+        network_run(network, SECONDS(5));
+    }
+    network_kill(network, &network->hosts[3]);
+    network_run(network, SECONDS(15));
+    assert_int_equal(host_sees(&network->hosts[0], "n3"), leaves ? STATUS_LEFT : STATUS_FAILED);
+    network_move(network, &network->hosts[3], address);
+    start(3, false);
+    assert_true(network_run_until(network, SECONDS(2), network_agrees));
+    network_free(network);
+}
+
+TEST(serf_agent_that_has_just_departed_rejoins_a_cluster_of_large_members)
+{
+    assert_serf_agent_returns(true, "10.0.0.4");
+    assert_serf_agent_returns(false, "10.0.0.4");
+}
+
+TEST(serf_agent_that_has_just_departed_rejoins_at_a_new_address)
+{
+    assert_serf_agent_returns(true, "10.0.1.9");
+    assert_serf_agent_returns(false, "10.0.1.9");
+}
+
+TEST(serf_agent_that_moves_before_its_failure_is_noticed_rejoins)
+{
+    form_cluster(3, 1);
+    network_kill(network, &network->hosts[3]);
+    network_move(network, &network->hosts[3], "10.0.1.9");
+    const struct host *moved = start(3, false);
+    network_run(network, MS(30));
+    assert_int_equal(host_count(moved, STATUS_ALIVE), 4);
+    network_run(network, SECONDS(15));
+    assert_true(network_agrees(network));
+    network_free(network);
+}
+
+TEST(serf_agent_rejoins_although_the_only_small_member_has_just_crashed)
+{
+    form_cluster(3, 2);
+    host_leave(network, &network->hosts[3]);
+    network_run(network, SECONDS(15));
+    network_kill(network, &network->hosts[3]);
+    network_kill(network, &network->hosts[4]);
+    start(3, false);
+    network_run(network, SECONDS(1));
+    assert_int_equal(host_sees(&network->hosts[0], "n3"), STATUS_ALIVE);
+    network_free(network);
+}
+
+TEST(short_state_is_not_taken_for_the_whole_list_and_its_receiver_asks_for_the_rest)
+{
+    form_cluster(2, 0);
+    change(0, 'b', true);
+    network_run(network, SECONDS(15));
+    struct serf_config config = network_config();
+    config.swim.left_out = SWIM_RULE_STATE_DIGESTS; /* which help only in a quiet cluster */
+    struct host *late = network_start(network, 2, "n2", &config);
+    network_cut(network, late, &network->hosts[1], true, true);
+    host_join(network, &network->hosts[0], "10.0.0.3");
+    for (int step = 0; step < 100 && host_sees(late, "n0") != STATUS_ALIVE; step++)
+        network_run(network, MS(1) / 4);
+    network->links[0][2].connects_lost = network->links[2][0].connects_lost = true;
+    host_join(network, late, "10.0.0.3"); /* its own state proves nothing either */
+    network_run(network, SECONDS(2));
+    assert_int_equal(host_sees(late, "n1"), STATUS_NONE);
+    assert_true(serf_knows_only_gossip(late->serf));
+    network->links[2][0].connects_lost = false;
+    network_run(network, MS(1100));
+    assert_int_equal(host_sees(late, "n1"), STATUS_ALIVE);
+    assert_false(serf_knows_only_gossip(late->serf));
+    network_free(network);
+}
+
+TEST(short_state_casts_no_doubt_on_a_list_that_was_complete)
+{
+    form_cluster(2, 0);
+    start(2, true);
+    change(2, 'b', true);
+    for (int step = 0; step < 30; step++) {
+        network_run(network, MS(1));
+        assert_false(serf_knows_only_gossip(network->hosts[0].serf));
+    }
+    network_free(network);
+}
+
+TEST(stale_tags_under_the_incarnation_of_a_suspicion_are_replaced_by_its_refutation)
+{
+    form_cluster(5, 0);
+    change(1, 'b', false);
+    for (uint32_t i = 2; i < network->host_count; i++)
+        deliver_report(i, MESSAGE_SUSPECT, "n1", 2);
+    network_run(network, SECONDS(1));
+    assert_true(host_logged(&network->hosts[1], "Refuting a suspect message"));
+    assert_all_see(1, 'b', LARGE);
     network_free(network);
 }

@@ -27,6 +27,8 @@ EXTENDED_STATE = bytes([p.SERF_PUSH_PULL]) + p.pack({
     "Events": [{"Events": [{"Age": 2**33, "CC": True, "ID": 7, "Name": "e", "Payload": b"x"}], "LTime": 904}],
     "Failed": [{"Addr": p.address("10.0.0.5"), "Age": 9, "Meta": b"", "Name": "down", "Port": 7946, "Vsn": bytes(6)}]})
 PARTIAL_STATE = p.message(p.PUSH_PULL, {"Nodes": 0, "Partial": True, "UserStateLen": len(EXTENDED_STATE)}) + EXTENDED_STATE
+SHORT_STATE = (p.message(p.PUSH_PULL, {"Join": True, "Nodes": 1, "Short": True, "UserStateLen": 0}) +
+               p.pack(p.node_state("friend", "10.0.0.3")))
 ACCEPTS_LARGE_TAGS = bytes([1, 101, 2, 2, 5, 5])
 LARGE_TAGS = b"\xff" + p.pack({"a": "x" * 520})
 DATAGRAMS = {
@@ -227,6 +229,7 @@ CORE = {
     "accepted": core(step(ACCEPT), step(STREAM_DATA, STATE), WAIT, step(WAIT_SECONDS, 200), step(JOIN, b"gone", options=64)),
     "extended-state": core(step(ACCEPT), step(STREAM_DATA, p.push_pull([p.node_state("friend", "10.0.0.3")], EXTENDED_STATE))),
     "partial-state": core(packet(DATAGRAMS["event"]), step(ACCEPT), step(STREAM_DATA, PARTIAL_STATE)),
+    "short-state": core(step(ACCEPT), step(STREAM_DATA, SHORT_STATE), WAIT, step(OPENED), WAIT),
     "large-tags": large_member(LARGE_TAGS),
     "large-tags-short-form": large_member(LARGE_TAGS + p.EMPTY_TAGS),
     "key-requests": core(PEERS, KEY_REQUESTS, step(ANSWER, b"", 0, 0, options=64), keyring=True),

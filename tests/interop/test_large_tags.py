@@ -108,6 +108,17 @@ def test_hashicorp_serf_follows_a_large_member_through_a_drain_and_a_suspicion(c
     assert not cluster.failures_logged("a")
 
 
+def test_hashicorp_serf_rejoins_large_members_right_after_it_has_left(cluster, machine):
+    seed = machine("a", 20)
+    other = cluster.agent(SERF, "hashicorp", join=[seed])
+    wait_tags([other], "a", all_tags(20))
+    other.leave()
+    cluster.wait_left(other)
+    other = cluster.agent(SERF, "hashicorp", host=other.host, join=[seed])
+    wait_tags([other], "a", all_tags(20))
+    wait_tags([seed], "hashicorp", {})
+
+
 def test_tags_shrink_while_a_member_may_reject_them(cluster, machine):
     peer = cluster.agent(OURS)
     agent = machine("a", 4, join=[peer])

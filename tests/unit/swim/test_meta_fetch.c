@@ -149,3 +149,54 @@ TEST(large_metadata_is_limited_for_each_member_and_for_all_together)
     assert_true(accepts(4, 2, LARGE_META_SIZE_MAX));
     swim_node_free(node);
 }
+
+static size_t meta_size_of(uint32_t member)
+{
+    return identity_meta(identity_of(swim_node_record(node, member)->identity)).size;
+}
+
+TEST(departed_members_give_up_their_large_metadata_for_live_ones_the_oldest_first)
+{
+    start();
+    for (uint32_t i = 0; i < LARGE_META_BYTES_MAX / LARGE_META_SIZE_MAX; i++)
+        assert_true(accepts(10 + i, 1, LARGE_META_SIZE_MAX));
+    assert_false(accepts(2, 2, LARGE_META_SIZE_MAX));
+    swim_node_receive_dead(node, 11, 1, 11);
+    swim_node_run(node, 2 * NANOSECONDS_PER_S);
+    swim_node_receive_dead(node, 10, 1, 2);
+    assert_false(accepts(2, 2, LARGE_META_SIZE_MAX + 1));
+    assert_true(accepts(2, 2, LARGE_META_SIZE_MAX));
+    assert_false(meta_size_of(11) > META_SIZE_MAX);
+    assert_int_equal(meta_size_of(10), LARGE_META_SIZE_MAX);
+    assert_true(accepts(3, 2, LARGE_META_SIZE_MAX));
+    assert_int_equal(swim_node_state_of(node, 10), NODE_DEAD);
+    assert_false(accepts(4, 1, LARGE_META_SIZE_MAX));
+    swim_node_free(node);
+}
+
+TEST(fetch_that_has_connected_gets_time_for_its_reply_before_it_gives_way)
+{
+    start();
+    for (uint32_t i = 0; i < META_FETCHES_MAX; i++) {
+        receive_summary(2, 10 + i, 1);
+        swim_stream_opened(node->swim, node->opened[0].stream);
+    }
+    swim_node_run(node, 2 * node->swim->config.probe_timeout);
+    assert_int_equal(receive_summary(3, 4, 1), 0);
+    swim_node_run(node, node->swim->config.probe_timeout);
+    assert_int_equal(receive_summary(3, 4, 1), 3);
+    swim_node_free(node);
+}
+
+TEST(failed_fetch_starts_a_waiting_one)
+{
+    start();
+    for (uint32_t i = 0; i < META_FETCHES_MAX; i++)
+        receive_summary(2, 10 + i, 1);
+    uint32_t stream = node->opened[0].stream;
+    assert_int_equal(receive_summary(3, 4, 1), 0);
+    swim_stream_failed(node->swim, stream, ERROR_UNSPECIFIED, "connection refused");
+    swim_node_drain(node);
+    assert_int_equal(node->opened_count, 1);
+    swim_node_free(node);
+}

@@ -81,7 +81,7 @@ static void push_omitted(uint8_t member)
     swim_node_run(node, 1);
 }
 
-TEST(omitted_members_go_only_to_a_live_member_and_on_one_stream_at_a_time)
+TEST(omitted_members_go_only_to_a_known_member_and_on_one_stream_at_a_time)
 {
     start(1);
     push_omitted(9);
@@ -113,7 +113,7 @@ static uint32_t open_push_pull(void)
     return 0;
 }
 
-TEST(peer_that_keeps_stale_tags_is_reported_despite_its_pings_until_the_tags_shrink)
+static const struct path_problems *start_with_rejecting_peer(void)
 {
     static const uint8_t address[] = {10, 0, 0, 2};
     const struct ping_message ping = {
@@ -131,8 +131,36 @@ TEST(peer_that_keeps_stale_tags_is_reported_despite_its_pings_until_the_tags_shr
     }
     assert_int_not_equal(paths->unlisted_since, 0);
     assert_int_equal(paths->unlisted_by.address[3], 2);
+    return paths;
+}
+
+TEST(peer_that_keeps_stale_tags_is_reported_despite_its_pings_until_the_tags_shrink)
+{
+    const struct path_problems *paths = start_with_rejecting_peer();
     set_meta(10);
     swim_node_run(node, NANOSECONDS_PER_S);
     assert_int_equal(paths->unlisted_since, 0);
+    swim_node_free(node);
+}
+
+TEST(upgrade_of_a_rejecting_peer_ends_the_report)
+{
+    const struct path_problems *paths = start_with_rejecting_peer();
+    swim_node_receive_alive_with(node, 2, 2, 5, "other tags");
+    assert_int_not_equal(paths->unlisted_since, 0);
+    swim_node_receive_alive_with(node, 2, 3, 5 | VSN_FLAGS, "other tags");
+    assert_int_equal(paths->unlisted_since, 0);
+    swim_node_free(node);
+}
+
+TEST(unfetched_change_goes_to_a_peer_that_accepts_it_even_among_older_ones)
+{
+    start(8);
+    for (uint32_t member = 2; member <= 9; member++)
+        swim_node_receive_alive_with(node, member, 2,
+                                     5 | (member == 5 ? VSN_FLAGS : VSN_FLAG_OVERLAY), "");
+    set_meta(1000);
+    swim_node_run(node, node->swim->config.probe_timeout);
+    assert_int_equal(stream_table_find(node->swim, open_push_pull())->remote.address[3], 5);
     swim_node_free(node);
 }
