@@ -50,6 +50,13 @@ def test_one_stopped_program_takes_few_lines_and_every_service_is_still_listed(c
     assert len(wait_output(web, "exit status", "status", "-all").splitlines()) <= 25
 
 
+def test_verbose_is_refused_where_it_would_have_no_effect(cluster):
+    agent = cluster.agent(OURS, "web-1")
+    for option in "-check", "-all", "-watch":
+        done = agent.run("status", "-verbose", option)
+        assert done.returncode == 1 and "-verbose can't be combined" in done.stdout + done.stderr
+
+
 @pytest.fixture
 def browser(tmp_path):
     if not CHROMIUM:

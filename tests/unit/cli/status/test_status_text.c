@@ -1,7 +1,8 @@
-/* The lists of problems and the next steps of `serf status`. */
+/* The lists of problems and services, and the next steps of `serf status`. */
 #include "status_text.h"
 
 #include "status_fixture.h"
+#include "status_services.h"
 
 TEST(age_has_at_most_two_units)
 {
@@ -88,4 +89,17 @@ TEST(one_failure_of_two_members_is_not_called_a_partition)
     assert_null(strstr(buffer_text(&out), "may be isolated"));
     status_report_fini(&report);
     buffer_fini(&out);
+}
+
+TEST(services_share_a_row_only_if_their_healthy_members_are_the_same)
+{
+    SCOPED(json_decrefp) json_t *services = json_array();
+    BUFFER(out, 4096);
+    for (char name[] = "a"; name[0] <= 't'; name[0]++)
+        json_array_append_new(services, json_pack("{s:s s:s s:i s:i s:[s]}", "name", name, "state",
+                                                  "healthy", "instances", 1, "healthy", 1,
+                                                  "members", name[0] <= 'l' ? "web-1" : "web-2"));
+    status_write_services(services, false, &(struct styled_text){.out = &out});
+    assert_non_null(strstr(buffer_text(&out), "12 services"));
+    assert_non_null(strstr(buffer_text(&out), "1 of 1 healthy: web-2"));
 }
