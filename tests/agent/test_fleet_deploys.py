@@ -1,8 +1,10 @@
 """Deploys to a fleet whose machines come and go (docs/deploys.md)."""
 
+import json
+
 import pytest
 
-from agents import wait_until
+from agents import OURS, wait_until
 from release_fleet import Fleet, Machine, background, finish, wait_line
 
 
@@ -27,6 +29,26 @@ def test_machines_that_drain_and_leave_after_or_in_their_turns_stop_no_deploy(fl
     assert "Done: a, b, d\nSkipped: c\n" in finish(deploy)
     c.boot()
     fleet.wait(healthy="d", outdated="c")
+
+
+def query_time(machine):
+    return int(json.loads(machine.agent.cli("info", "-format=json"))["serf"]["query_time"])
+
+
+def test_a_reboot_that_only_a_later_turn_needs_is_not_taken_for_a_scale_in(fleet):
+    _, b, c = fleet.start("abc")
+    drain = "maint -enable -reason=terminating"
+    b.agent.reload(event_handlers=[f"query:deploy-web={OURS.path} {drain} -rpc-addr={b.agent.rpc_address}"])
+    deploy = background(fleet.lb, "v2")
+    wait_line(deploy, "Waiting for b, which is in maintenance")
+    b.agent.cli(*drain.split())  # as the shutdown does
+    polls = query_time(b)
+    wait_until(lambda: query_time(b) > polls + 10, "the deploy has polled b again")
+    b.shut_down()
+    wait_line(deploy, "Waiting for b, which has left")
+    assert c.releases() == ["v0", "v1"]
+    b.boot()
+    assert "Done: a, b, c\n" in finish(deploy)
 
 
 def test_an_outdated_newcomer_goes_next(fleet):

@@ -89,6 +89,18 @@ def test_the_only_instance_says_that_its_wait_for_a_connection_was_downtime(mach
         assert "Notice" not in deploy(web)
 
 
+def test_a_script_that_drains_its_machine_for_a_reboot_is_not_taken_for_a_scale_in(machines, web):
+    second = machines[1]
+    set_script(second, "serf maint -enable -reason=terminating")
+    with ThreadPoolExecutor() as pool:
+        printed = pool.submit(web.must, "sudo serf deploy -settle=0s -timeout=2m web v2 2>&1 | tee progress")
+        web.wait("grep 'Waiting for web-2, which is in maintenance' progress")
+        second.power_off()
+        second.boot()
+        second.must("sudo systemctl start web")
+        assert "Done: web-1, web-2\n" in printed.result()
+
+
 def test_a_failed_script_shows_its_last_lines_unless_output_is_hidden(web):
     set_script(web, r"seq 2000; printf '\033[2Jthere is no such release' >&2; exit 22")
     printed = deploy(web, status=1)

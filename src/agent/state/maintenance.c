@@ -71,6 +71,7 @@ static bool add_entry(struct maintenance *maintenance, struct span service, stru
     struct maintenance_entry entry = {.service = service.size > 0 ? span_copy_text(service) : NULL,
                                       .reason = span_copy_text(reason),
                                       .since = exists ? maintenance->entries[i].since : since};
+    entry.in_turn = exists && maintenance->entries[i].in_turn && is_temporary(reason);
     if (!entry.reason || (service.size > 0 && !entry.service)) {
         free(entry.service);
         free(entry.reason);

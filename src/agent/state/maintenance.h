@@ -59,7 +59,8 @@ const struct maintenance_entry *maintenance_find(const struct maintenance *maint
 void maintenance_set(struct maintenance *maintenance, struct span service, bool enable,
                      struct span reason, node_done *done, void *context);
 
-/* Marks the entry of `service` as part of a rollout's turn, if it is temporary. */
+/* Marks the entry of `service` as part of a rollout's turn, if it is temporary. The mark survives
+ * another temporary drain, such as that of the reboot which the turn has scheduled. */
 void maintenance_mark_in_turn(struct maintenance *maintenance, struct span service);
 
 /* Adds such an entry, unless the service has a lasting one. It does not broadcast the change. */

@@ -19,6 +19,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -97,6 +98,9 @@ static bool install(const struct setup_options *options, int client, const char 
 {
     const char *marker = FORMATTED(SCRIPT_MARKER_FORMAT, options->name);
     bool good;
+    /* With this, a drain that the script begins, as before a reboot, belongs to the turn. */
+    if (setenv(ROLLOUT_VARIABLE, "1", 1) != 0)
+        return buffer_refuse(error, "out of memory");
     if (mknod(marker, S_IFREG | 0644, 0) != 0 && errno != ENOENT && errno != EEXIST)
         return buffer_refuse(error, "cannot create %s: %s", marker, strerror(errno));
     if (poll(&(struct pollfd){.fd = client}, 1, 0) != 0)
