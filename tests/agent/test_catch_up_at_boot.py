@@ -6,9 +6,10 @@ import string
 
 import pytest
 
-from agents import TIMEOUT_S, wait_until
+from agents import SERF, TIMEOUT_S, wait_until
 from namespace import require_nft
 from release_fleet import PIPED, Fleet, Machine, background, finish, partition, wait_line
+from web_machines import firewall
 
 
 @pytest.fixture
@@ -53,6 +54,31 @@ def test_an_instance_that_cannot_catch_up_is_no_success(fleet):
     b.shut_down()
     assert "has left" in fleet.deploy("-catch-up", "-no-skip", "-node=b", status=1).stdout
     assert b.releases() == c.releases() == ["v0"]
+
+
+@pytest.mark.usefixtures("hashicorp_serf")
+def test_an_agent_that_only_acks_is_no_success(cluster, fleet):
+    fleet.start("a")
+    cluster.agent(SERF, "b", join=[fleet.lb], config={"tags": {"svc:web": "8000:passing"}})
+    fleet.wait(healthy="ab")
+    assert "Skipped b, whose agent needs cserf" in fleet.deploy("-catch-up").stdout
+    assert "would be skipped" in fleet.deploy("-catch-up", "-no-skip", status=1).stdout
+    fleet.deploy("-catch-up", "-no-skip", "-node=a")
+
+
+def test_an_unanswered_poll_after_the_turn_is_no_success(fleet):
+    require_nft()
+    fleet.start("a")
+    b, c = Machine(fleet, "b").boot(), Machine(fleet, "c").boot()
+    fleet.wait(healthy="a", outdated="bc", on=b.agent)
+    b.set("pause")
+    command = catch_up(b)
+    b.wait_paused()
+    with firewall("silence", f"ip saddr {c.host} ip daddr {b.host} meta l4proto udp drop"):
+        b.clear("pause")
+        wait_line(command, "Waiting for a report from the agent on c")
+    finish(command)
+    assert b.releases() == ["v0", "v1"]
 
 
 def test_a_new_instance_catches_up_from_an_overloaded_peer(fleet):

@@ -125,6 +125,21 @@ def test_a_deploy_goes_ahead_of_queued_catch_ups_which_all_get_through(cluster):
     assert new.installed()[:2] == ["blog=v1", "shop=v2"] and sorted(new.installed()[2:]) == ["docs=v1", "wiki=v1"]
 
 
+def test_a_queued_catch_up_starts_over_if_its_instance_has_to_serve(cluster):
+    old = Server(cluster, "srv-1", ["shop"])
+    finish(old.deploy("shop", "v1"))
+    new = Server(cluster, "srv-2", ["blog", "shop"], retry_join=[old.agent.address])
+    wait_until(lambda: ":outdated" in new.agent.cli("members"), "the new instance is outdated")
+    new.occupy("blog", "v1")
+    catch_up = new.deploy("-catch-up", "-no-skip", "-node=srv-2", "shop")
+    wait_line(catch_up, QUEUED)
+    old.agent.cli("maint", "-enable")
+    wait_line(catch_up, "Starting over, because srv-2 is back in discovery")
+    new.pause.unlink()
+    finish(catch_up)
+    assert new.installed() == ["blog=v1", "shop=v1"]
+
+
 def test_the_wait_for_the_catch_up_of_another_service_does_not_count_toward_the_timeout(cluster):
     old = Server(cluster, "srv-1", ["blog"])
     finish(old.deploy("blog", "v1"))

@@ -178,9 +178,12 @@ static bool attempt_until_undisturbed(const struct rolling_query *rolling, struc
                                       struct buffer *error)
 {
     while (!attempt(rolling, rollout, client, error)) {
-        if (rollout->status != ROLLOUT_SUPERSEDED)
+        if (rollout->status == ROLLOUT_SUPERSEDED)
+            fputs("Giving way to another rollout\n", stderr);
+        else if (rollout->status == ROLLOUT_SERVES_AGAIN)
+            put_text(stderr, "Starting over, because ", buffer_span(error), "\n");
+        else
             return false;
-        fputs("Giving way to another rollout\n", stderr);
         buffer_reset(error);
         if (!collect_results(total, rollout, error))
             return false;
@@ -217,7 +220,8 @@ static bool attempt_until_current(const struct rolling_query *rolling, struct ro
         if (!catch_up_await_cluster(client, rollout->options.timeout, error) ||
             !catch_up_plan_make(&plan, rolling, true, client, error))
             return false;
-        if (catch_up_plan_count(&plan, VERDICT_NOTHING_TO_DO) == plan.survey.count)
+        if (!plan.lacks_reports &&
+            catch_up_plan_count(&plan, VERDICT_NOTHING_TO_DO) == plan.survey.count)
             return true;
         if (!have_taken_the_stamp(rollout, error))
             return false;

@@ -35,6 +35,7 @@ static bool is_selected(const struct catch_up_plan *plan, size_t i)
 
 static void note_obstacle(struct catch_up_plan *plan, enum obstacle obstacle, size_t i)
 {
+    plan->lacks_reports |= obstacle == OBSTACLE_SILENCE;
     if (obstacle > plan->obstacle) {
         plan->obstacle = obstacle;
         plan->obstacle_member = plan->survey.instances[i].name;
@@ -110,7 +111,7 @@ static enum verdict verdict_on(const struct catch_up_plan *plan, size_t i, bool 
         return VERDICT_NOTHING_TO_DO;
     if (!is_alive(plan, i) && is_named)
         return VERDICT_ABSENT;
-    if (plan->survey.instances[i].report.agent == 0)
+    if (!plan->survey.instances[i].has_answered)
         return VERDICT_NOTHING_TO_DO;
     if (!instance->saves_stamps)
         return VERDICT_SAVES_NO_STAMPS;

@@ -35,6 +35,7 @@ struct catch_up_plan {
     const char *version; /* of that deploy; NULL if no instance shows it */
     enum obstacle obstacle;
     struct span obstacle_member;
+    bool lacks_reports; /* OBSTACLE_SILENCE applies, even if another obstacle hides it */
 };
 
 /* Fills an empty plan. Returns false with the reason in `error`. Call catch_up_plan_fini in either

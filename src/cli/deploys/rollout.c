@@ -199,6 +199,15 @@ static bool is_in_doubt(const struct turn_report *report)
            (report->doubtful && report->state != HEALTH_MAINTENANCE);
 }
 
+/* A catch-up can overtake a start that was lost. If its turn is withdrawn from the queue, the
+ * previous owner returns. */
+static bool has_catch_up_intervened(const struct turn_report *before,
+                                    const struct turn_report *after)
+{
+    return turn_is_of_catch_up(after->owner) ||
+           (before->queued && turn_is_of_catch_up(before->owner));
+}
+
 static void compare_reports(struct rollout *rollout, struct rollout_instance *instance,
                             const struct turn_report *before)
 {
@@ -217,9 +226,9 @@ static void compare_reports(struct rollout *rollout, struct rollout_instance *in
             set_status(rollout, ROLLOUT_AGENT_RESTARTED, instance);
         else if (is_ours && report->unhandled)
             set_status(rollout, ROLLOUT_NO_HANDLER, instance);
-        else if (!is_ours && turn_is_of_catch_up(report->owner) &&
-                 before->owner == instance->request.owner)
-            instance->request.owner = report->owner; /* It has overtaken a start that was lost. */
+        else if (!is_ours && before->owner == instance->request.owner &&
+                 has_catch_up_intervened(before, report))
+            instance->request.owner = report->owner;
         break;
     case TURN_RECOVERING:
         rollout->turns_restart_agents |= has_restarted;
@@ -279,6 +288,14 @@ static bool is_queued(const struct rollout *rollout, const struct rollout_instan
            instance->report.owner == rollout->options.id;
 }
 
+/* The agent refuses every start until the turn of that catch-up has ended. */
+static bool is_overtaken(const struct rollout *rollout, const struct rollout_instance *instance)
+{
+    const struct turn_report *report = &instance->report;
+    return instance->phase == TURN_RUNNING && report->running &&
+           report->owner != rollout->options.id && turn_is_of_catch_up(report->owner);
+}
+
 /* Keeps the time since the previous report from counting toward the timeout. */
 static void excuse_wait(struct rollout_instance *instance, uint64_t polled_at)
 {
@@ -317,7 +334,8 @@ void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled
         set_status(rollout, ROLLOUT_SUPERSEDED, instance);
     const struct turn_report before = instance->report;
     instance->report = turn_report_without_texts(*report);
-    if (is_queued(rollout, instance) && report->behind_catch_up)
+    if ((is_queued(rollout, instance) && report->behind_catch_up) ||
+        is_overtaken(rollout, instance))
         excuse_wait(instance, polled_at);
     instance->heard_at = polled_at;
     if (!is_in_doubt(report))
@@ -434,7 +452,7 @@ bool rollout_abandon_queued(struct rollout *rollout)
         struct rollout_instance *instance = rollout->instances[i];
         if (!is_queued(rollout, instance) || instance->failure)
             continue;
-        if (instance->heard_at == instance->polled_at)
+        if (instance->heard_at == instance->polled_at && instance->heard_at > instance->sent_at)
             cancel_turn(rollout, instance);
         else
             is_certain = false;
@@ -442,11 +460,20 @@ bool rollout_abandon_queued(struct rollout *rollout)
     return is_certain;
 }
 
+/* The catch-up of an instance that was out of discovery has not excluded other rollouts. */
+static bool lacks_exclusion(const struct rollout *rollout, const struct rollout_instance *instance)
+{
+    return rollout_is_catch_up(rollout) && instance->before.state == HEALTH_FAILING &&
+           instance->report.state < HEALTH_FAILING;
+}
+
 static void follow_handlers(struct rollout *rollout, struct rollout_instance *instance,
                             uint64_t now)
 {
     if (!instance_is_alive(instance) && instance->view.presence != PRESENCE_GONE)
         set_status(rollout, ROLLOUT_LOST_IN_TURN, instance);
+    else if (is_queued(rollout, instance) && lacks_exclusion(rollout, instance))
+        set_status(rollout, ROLLOUT_SERVES_AGAIN, instance);
     else if (is_queued(rollout, instance))
         wait_for(rollout, ROLLOUT_AWAITS_QUEUE, instance, now);
     else
@@ -586,6 +613,10 @@ static bool must_wait(struct rollout *rollout, const struct rollout_instance *ne
 {
     struct rollout_instance *silent = NULL;
     rollout->polls_unselected = false;
+    /* The wait for a catch-up may have outlasted every other limit. */
+    if (rollout->status == ROLLOUT_AWAITS_OTHER_TURN &&
+        !holds_up(rollout, rollout->subject, !next, now))
+        rollout->step_began = now;
     if (!next && rollout->fresh_from < rollout->verified_at)
         rollout->fresh_from = rollout->verified_at;
     for (size_t i = 0; i < rollout->count; i++) {
@@ -695,7 +726,8 @@ static struct rollout_instance *find_start_to_resend(const struct rollout *rollo
     for (size_t i = 0; i < rollout->count; i++) {
         struct rollout_instance *instance = rollout->instances[i];
         const struct turn_report *report = &instance->report;
-        if (instance->phase != TURN_RUNNING || is_legacy(instance))
+        if (instance->phase != TURN_RUNNING || is_legacy(instance) ||
+            is_overtaken(rollout, instance))
             continue;
         bool is_too_short = instance->excused > 0 && report->behind_catch_up && !report->extended;
         if (is_too_short && !instance->request.extended)

@@ -131,6 +131,7 @@ enum rollout_status {
     ROLLOUT_WOULD_SKIP,
     ROLLOUT_TOO_FEW_HEALTHY,
     ROLLOUT_SUPERSEDED,
+    ROLLOUT_SERVES_AGAIN, /* the subject has returned to discovery while its catch-up was queued */
     ROLLOUT_OTHER_TURN_HANGS,
     ROLLOUT_STILL_QUEUED,
     ROLLOUT_SILENT,
@@ -161,7 +162,7 @@ struct rollout_instance {
     enum rollout_status failure; /* how it has failed, or 0 */
     struct turn_request request; /* that starts its turn */
     uint64_t began_at, sent_at;  /* the first and the last time that this was sent */
-    uint64_t excused;            /* the time that this turn has been queued behind catch-ups */
+    uint64_t excused;            /* the time that this turn has waited for catch-ups */
     uint64_t polled_at;
     uint64_t unanswered_since; /* the first poll after its last answer, or 0 */
     uint64_t answered_at;      /* when the last poll that it has answered was sent, or 0 */
@@ -246,7 +247,8 @@ struct rollout_query {
 bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query *query);
 
 /* After the last rollout_advance, makes the instances untouched whose turns are still queued, since
- * their agents will drop those. Returns false while one of them has yet to answer its last poll. */
+ * their agents will drop those. Returns false while one of them has yet to answer its last poll,
+ * or if its start was sent again after that poll. */
 bool rollout_abandon_queued(struct rollout *rollout);
 
 static inline bool rollout_has_ended(const struct rollout *rollout)

@@ -133,6 +133,8 @@ static bool append_sentence(struct buffer *out, const struct rollout *rollout,
         return append_shortage(out, rollout, name, service);
     case ROLLOUT_SUPERSEDED:
         return buffer_printf(out, "a newer rollout of %s has taken over %s", service, name);
+    case ROLLOUT_SERVES_AGAIN:
+        return buffer_printf(out, "%s is back in discovery", name);
     case ROLLOUT_OTHER_TURN_HANGS:
         return buffer_printf(out,
                              "the turn of an earlier rollout is still running on %s after %s "

@@ -32,6 +32,7 @@ static void record(struct group *group, struct span from, const struct turn_repo
         if (!span_equal(instance->name, from))
             continue;
         instance->is_due = false;
+        instance->has_answered = true;
         instance->report = turn_report_without_texts(*report);
         release_version_copy(instance->complete_version, report->complete_version);
     }

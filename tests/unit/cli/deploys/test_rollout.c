@@ -638,6 +638,8 @@ TEST(a_release_that_reboots_its_machines_is_not_taken_for_a_scale_in)
 
 /* --- catch-ups --- */
 
+enum { CATCH_UP_ID = 4 };
+
 static void make_catch_up(struct pipeline *pipeline, size_t machine, uint64_t start_at)
 {
     struct rollout_options *options = &pipeline->rollout.options;
@@ -708,10 +710,21 @@ TEST(a_newcomer_may_be_catching_up_late_in_a_long_settle)
     run_for(world, SECONDS(800));
     newcomer->has_left = false;
     newcomer->is_drained = true;
-    newcomer->record.owner = 4;
+    newcomer->record.owner = CATCH_UP_ID;
     run_for(world, SECONDS(10));
     newcomer->is_drained = false;
     assert_ends(world, ROLLOUT_SUCCEEDED, 3);
+}
+
+TEST(a_machine_that_dies_late_in_its_catch_up_is_skipped)
+{
+    WORLD(3);
+    struct machine *newcomer = &world->machines[2];
+    newcomer->is_drained = true;
+    newcomer->record.owner = CATCH_UP_ID;
+    run_for(world, pipeline->rollout.options.timeout + 2 * ROLLOUT_EVIDENCE_NS);
+    world_power_off(world, newcomer, SECONDS(1000));
+    assert_ends(world, ROLLOUT_SUCCEEDED, 2);
 }
 
 /* Returns whether a rollout gives way on this report, which arrives before the instance's turn. */
@@ -776,4 +789,119 @@ TEST(up_to_five_minutes_behind_a_catch_up_do_not_count_toward_the_timeout)
     assert_int_equal(seconds_in_queue(0), 60);
     assert_int_equal(seconds_in_queue(100), 160);
     assert_int_equal(seconds_in_queue(900), 360);
+}
+
+/* --- starts that have to wait --- */
+
+/* A rollout over one instance, whose reports the test writes. */
+struct scripted {
+    struct rollout rollout;
+    struct turn_report report;
+    struct rollout_query query; /* the last one */
+    uint64_t now;
+    bool is_mute;
+};
+
+static void scripted_fini(struct scripted *run)
+{
+    rollout_fini(&run->rollout);
+}
+
+static void set_state(struct scripted *run, enum health_state state)
+{
+    const struct instance_view view = {
+        .presence = PRESENCE_ALIVE, .state = state, .selected = true};
+    assert_true(rollout_list(&run->rollout, span_text("a"), view));
+    run->report.state = (uint8_t)state;
+}
+
+/* Returns true as soon as the rollout has sent a start. */
+static bool starts_within(struct scripted *run, uint64_t duration)
+{
+    for (uint64_t end = run->now + duration; run->now < end;) {
+        run->now += SECONDS(1) / 10;
+        if (!rollout_advance(&run->rollout, run->now, &run->query))
+            continue;
+        if (run->query.starts_turn)
+            return true;
+        run->report.rank = run->query.request.rank;
+        if (!run->is_mute)
+            rollout_reported(&run->rollout, span_text("a"), run->now, &run->report);
+    }
+    return false;
+}
+
+/* Runs until the first start has been sent. The agent then has a queued turn of `owner`. */
+static struct scripted queue_turn(uint64_t id, uint64_t owner, enum health_state state)
+{
+    struct scripted run = {
+        .rollout.options = {.id = id, .timeout = SECONDS(60), .inherited_stamp = id == CATCH_UP_ID},
+        .report.agent = 1};
+    set_state(&run, state);
+    assert_true(starts_within(&run, SECONDS(1)));
+    run.report.owner = owner;
+    run.report.queued = run.report.running = true;
+    return run;
+}
+
+TEST(a_queued_turn_is_untouched_only_if_its_last_poll_was_answered)
+{
+    for (int is_mute = 0; is_mute < 2; is_mute++) {
+        SCOPED(scripted_fini) struct scripted run = queue_turn(1, 1, HEALTH_PASSING);
+        assert_false(starts_within(&run, SECONDS(1)));
+        run.is_mute = is_mute;
+        assert_false(starts_within(&run, SECONDS(1)));
+        assert_int_equal(rollout_abandon_queued(&run.rollout), !is_mute);
+        assert_int_equal(rollout_count(&run.rollout, OUTCOME_UNTOUCHED), !is_mute);
+    }
+}
+
+TEST(a_queued_turn_is_not_untouched_just_after_its_start_was_sent_again)
+{
+    SCOPED(scripted_fini) struct scripted run = queue_turn(1, 1, HEALTH_PASSING);
+    run.report.behind_catch_up = true;
+    assert_true(starts_within(&run, SECONDS(1)));
+    assert_false(rollout_abandon_queued(&run.rollout));
+    assert_int_equal(rollout_count(&run.rollout, OUTCOME_UNVERIFIED), 1);
+}
+
+TEST(a_start_that_a_catch_up_has_overtaken_waits_for_it_up_to_five_minutes_longer)
+{
+    for (int hangs = 0; hangs < 2; hangs++) {
+        SCOPED(scripted_fini) struct scripted run = queue_turn(1, CATCH_UP_ID, HEALTH_PASSING);
+        run.report.queued = false;
+        assert_false(starts_within(&run, SECONDS(290)));
+        run.report.running = hangs;
+        assert_int_equal(starts_within(&run, SECONDS(71)), !hangs);
+        assert_int_equal(rollout_has_ended(&run.rollout), hangs);
+        if (hangs)
+            continue;
+        assert_int_equal(run.query.request.owner, CATCH_UP_ID);
+        assert_true(run.query.timeout >= SECONDS(60));
+    }
+}
+
+TEST(an_overtaken_start_names_the_previous_owner_once_the_catch_up_is_withdrawn)
+{
+    SCOPED(scripted_fini) struct scripted run = queue_turn(1, CATCH_UP_ID, HEALTH_PASSING);
+    assert_false(starts_within(&run, SECONDS(1) / 2));
+    run.report.owner = 0;
+    run.report.queued = run.report.running = false;
+    assert_true(starts_within(&run, SECONDS(2)));
+    assert_int_equal(run.query.request.owner, 0);
+}
+
+TEST(only_a_catch_up_drops_a_queued_turn_when_its_instance_returns_to_discovery)
+{
+    for (int is_catch_up = 0; is_catch_up < 2; is_catch_up++)
+        for (int was_failing = 0; was_failing < 2; was_failing++) {
+            uint64_t id = is_catch_up ? CATCH_UP_ID : 1;
+            SCOPED(scripted_fini)
+            struct scripted run = queue_turn(id, id, was_failing ? HEALTH_FAILING : HEALTH_PASSING);
+            assert_false(starts_within(&run, SECONDS(1)));
+            assert_int_equal(run.rollout.status, ROLLOUT_AWAITS_QUEUE);
+            set_state(&run, HEALTH_PASSING);
+            assert_false(starts_within(&run, SECONDS(1)));
+            assert_int_equal(rollout_has_ended(&run.rollout), is_catch_up && was_failing);
+        }
 }
