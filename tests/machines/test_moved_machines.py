@@ -1,6 +1,10 @@
 """A machine that `serf setup` takes into another cluster counts as new. One that returns to its own keeps its stamps."""
 
+import contextlib
+import ctypes
 import json
+import os
+import struct
 
 import pytest
 
@@ -53,6 +57,18 @@ def wait_discovered(*machines):
                f"discovery has {expected}")
 
 
+@contextlib.contextmanager
+def changes_in(directory):
+    """Yields a list that afterward has the names of the files that were replaced or removed, in that order."""
+    moved_to, deleted, header = 0x80, 0x200, struct.Struct("12xI")  # see inotify(7)
+    libc, names = ctypes.CDLL(None), []
+    with open(libc.inotify_init1(os.O_NONBLOCK), "rb") as events:
+        assert libc.inotify_add_watch(events.fileno(), bytes(directory), moved_to | deleted) >= 0
+        yield names
+        while event := events.read(header.size):
+            names.append(events.read(*header.unpack(event)).rstrip(b"\0").decode())
+
+
 def test_a_machine_that_follows_the_advice_to_move_gets_the_release_of_its_new_cluster(pair):
     production, moved = pair
     token = form_cluster(production)
@@ -88,7 +104,11 @@ def test_a_setup_that_is_undone_restores_the_stamps_and_its_retry_drops_them(pai
     moved.must(LEAVE)
     save(moved, STAGING)
     start_application(moved, "7374")  # the agent's HTTP port
-    refusal(moved, "join", token, undone=True)
+    with changes_in(moved.root / "var/lib/serf") as names:
+        refusal(moved, "join", token, undone=True)
+    # Wherever setup is killed, the new key and the old stamps are never there together.
+    stamps, key = os.path.basename(VERSIONS), os.path.basename(KEYRING)
+    assert [name for name in names if name in (stamps, key)] == [stamps, key, key, stamps]
     assert saved(moved) == STAGING
     moved.must("sudo systemctl stop app7374")
     set_up(moved, "join", token)

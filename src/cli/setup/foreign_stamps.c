@@ -86,8 +86,11 @@ static bool plan_file(struct setup *setup, const json_t *setting, struct span cl
                              "this command",
                              path);
     /* A removal would be applied after the new key, and a power cut could come between the two. */
-    return change_plan_unrecorded(&setup->change, path, buffer_text(&kept), S_IFREG | 0600,
-                                  setup->uid, setup->gid);
+    if (!change_plan_unrecorded(&setup->change, path, buffer_text(&kept), S_IFREG | 0600,
+                                setup->uid, setup->gid))
+        return false;
+    change_restore_last(&setup->change, path);
+    return true;
 }
 
 bool foreign_stamps_plan_removal(struct setup *setup, const json_t *settings, struct span cluster)

@@ -139,6 +139,12 @@ bool change_plan_unrecorded(struct machine_change *change, const char *path, con
     return file_state_read(path, &file->before, change->error);
 }
 
+void change_restore_last(struct machine_change *change, const char *path)
+{
+    assert(change_is_planned(change, path));
+    change->files[index_of(change, path)].is_restored_last = true;
+}
+
 /* It is recorded as a file that this change has already removed. */
 bool change_plan_fallback(struct machine_change *change, const char *path, const char *text)
 {
@@ -296,15 +302,25 @@ bool change_pause(uint64_t deadline)
     return !stop_signal && loop_now() < deadline;
 }
 
+/* Removals follow the writes, as in change_apply. */
+enum undo_stage { UNDO_WRITES, UNDO_REMOVALS, UNDO_LAST, UNDO_STAGES };
+
+static enum undo_stage undo_stage_of(const struct planned_file *file)
+{
+    if (file->is_restored_last)
+        return UNDO_LAST;
+    return file->before.mode ? UNDO_WRITES : UNDO_REMOVALS;
+}
+
 static void undo(struct machine_change *change)
 {
     BUFFER(problems, SYSTEM_OUTPUT_SIZE_MAX);
     if (!change_has_effects(change))
         return;
-    for (int removing = 0; removing <= 1; removing++) /* as in change_apply */
+    for (enum undo_stage stage = 0; stage < UNDO_STAGES; stage++)
         for (size_t i = change->file_count; i-- > 0;) {
             struct planned_file *file = &change->files[i];
-            if (file->is_applied && (file->before.mode == 0) == removing &&
+            if (file->is_applied && undo_stage_of(file) == stage &&
                 !file_state_write(file->path, &file->before, &problems))
                 buffer_append_u8(&problems, '\n');
         }

@@ -30,7 +30,7 @@ struct file_state {
 struct planned_file {
     char *path; /* owned */
     struct file_state before, after;
-    bool has_copy, is_applied;
+    bool has_copy, is_applied, is_restored_last;
 };
 
 /* Set `error` and zero the rest. */
@@ -57,6 +57,9 @@ bool change_plan(struct machine_change *change, const char *path, const char *te
 /* Plans a file that gets no copy, without asking whose it is. */
 bool change_plan_unrecorded(struct machine_change *change, const char *path, const char *text,
                             mode_t mode, uid_t owner, gid_t group);
+
+/* If the change is undone, this planned file is put back only after the new files are gone. */
+void change_restore_last(struct machine_change *change, const char *path);
 
 /* Plans a file of root's that is written only if the change is undone. */
 bool change_plan_fallback(struct machine_change *change, const char *path, const char *text);
