@@ -4,7 +4,7 @@ import pytest
 
 from agents import timeout_after
 from machine import booted, on_each
-from setup_steps import block, form_cluster, fresh_site, refusal, set_up
+from setup_steps import KEYRING, block, form_cluster, fresh_site, refusal, set_up
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
@@ -130,6 +130,55 @@ def test_the_unit_goes_with_the_option(site, command):
     wait_state(new, "auto-restart")
     new.must(f"sudo {command}")
     assert new.must(f"systemctl show -P SubState {UNIT}; sudo find /etc -name '*catch-up*'") == "dead\n"
+
+
+def test_no_release_script_starts_once_the_removal_has_begun(site):
+    _, new = site
+    set_up(new, CATCHING_UP)
+    new.wait("sudo serf maint | grep terminating")
+    set_up(new, f"service -remove {NAME}")
+    assert not attempts(new)
+
+
+def test_undoing_a_change_resumes_only_a_catch_up_that_had_not_finished(site):
+    _, new = site
+    broken = SERVICE.replace("index.html", "missing")
+    new.must("sudo serf maint -enable")
+    set_up(new, CATCHING_UP)
+    removal = new.run(f"sudo sh -c 'serf setup service -remove {NAME} >log & "
+                      "until grep Draining log; do sleep 0.1; done; kill $!; wait'")
+    assert "All changes have been undone" in removal.stderr
+    new.must("sudo serf maint -disable")
+    wait_caught_up(new, "v2")
+
+    invocation = new.must(f"systemctl show -P InvocationID {UNIT}")
+    assert "was healthy" in refusal(new, broken, undone=True)
+    assert new.must(f"systemctl show -P InvocationID {UNIT}") == invocation
+
+
+def test_a_machine_that_moves_to_another_cluster_catches_up_there(site):
+    old, new = site
+    leave = f"sudo systemctl stop serf; sudo rm {KEYRING} /var/lib/serf/snapshot"
+    new.must(f"{leave} /etc/serf/cluster.json")
+    form_cluster(new)
+    set_up(new, CATCHING_UP)
+    wait_state(new, "exited")
+    new.must(leave)
+    token = set_up(old, "token")
+    set_up(new, "join", token)
+    wait_caught_up(new, "v2")
+
+    invocation = new.must(f"systemctl show -P InvocationID {UNIT}")
+    set_up(new, "join", token)
+    assert new.must(f"systemctl show -P InvocationID {UNIT}") == invocation
+
+
+def test_the_unit_has_only_the_capability_that_opens_the_agents_socket(site):
+    _, new = site
+    new.must("sudo touch /srv/stalled")
+    set_up(new, CATCHING_UP)
+    new.wait("test -e /srv/attempts")
+    assert "CapEff:\t0000000000000002" in new.must(f"cat /proc/$(systemctl show -P MainPID {UNIT})/status")
 
 
 def test_nothing_installs_itself_without_the_option_or_after_a_refusal(site):

@@ -52,12 +52,27 @@ bool catch_up_unit_start(struct setup *setup)
     return change_start_unit(&setup->change, unit, has_changed);
 }
 
+bool catch_up_units_restart(struct setup *setup)
+{
+    return change_run(&setup->change, FORMATTED("systemctl try-restart '%s'", UNIT("*")), NULL);
+}
+
+bool catch_up_unit_interrupt(struct setup *setup)
+{
+    const char *unit = UNIT(setup->options->name);
+    if (!system_succeeds(FORMATTED(
+            "systemctl show --property=SubState --value %s | grep -Evx 'exited|dead|failed'",
+            unit)))
+        return true;
+    return change_run(&setup->change, FORMATTED("systemctl stop %s", unit),
+                      FORMATTED("systemctl restart %s", unit));
+}
+
 bool catch_up_unit_disable(struct setup *setup)
 {
     const char *unit = UNIT(setup->options->name);
-    /* Undoing the change restarts only units that were active. */
-    if (is_between_attempts(unit) &&
-        !change_run(&setup->change, NULL, FORMATTED("systemctl restart %s", unit)))
+    /* Otherwise an undo would restart a unit that has finished, and so install a release. */
+    if (!change_run(&setup->change, FORMATTED("systemctl stop %s", unit), NULL))
         return false;
     return change_disable_unit(&setup->change, unit);
 }

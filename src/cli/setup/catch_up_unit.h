@@ -13,6 +13,13 @@ bool catch_up_unit_plan(struct setup *setup, bool wanted);
  * change, because a release cannot be undone. */
 bool catch_up_unit_start(struct setup *setup);
 
+/* Runs the active units of all services again. This must be the last step too. */
+bool catch_up_units_restart(struct setup *setup);
+
+/* Stops a catch-up that has not finished. Undoing the change resumes it. */
+bool catch_up_unit_interrupt(struct setup *setup);
+
+/* Stops and disables the unit. An undo does not start it again, so make this the last step. */
 bool catch_up_unit_disable(struct setup *setup);
 
 #endif

@@ -204,7 +204,7 @@ static bool remove_drained(struct setup *setup, const char *name)
     return change_run(change, end, NULL);
 }
 
-bool declared_service_remove(struct setup *setup, const char *path, const char *name)
+bool declared_service_plan_removal(struct setup *setup, const char *path, const char *name)
 {
     struct machine_change *change = &setup->change;
     bool is_last = !has_other_services(path);
@@ -226,11 +226,26 @@ bool declared_service_remove(struct setup *setup, const char *path, const char *
     bool is_running = system_succeeds("systemctl is-active serf.service");
     if ((is_running && !installed_agent_require(setup)) || (is_last && !plan_drain(change, false)))
         return false;
-    buffer_printf(&setup->report, "%s has been removed from this machine.\n", name);
-    bool is_published = is_running && is_declared(setup, name);
+    return buffer_printf(&setup->report, "%s has been removed from this machine.\n", name);
+}
+
+bool declared_service_apply_removal(struct setup *setup, const char *path, const char *name)
+{
+    struct machine_change *change = &setup->change;
+    if (change->file_count == 0)
+        return true;
+    bool is_last = !has_other_services(path);
+    bool is_published = setup->self && is_declared(setup, name);
     if (is_published && !remove_drained(setup, name))
         return false;
     if (!is_published && !change_apply(change))
         return false;
     return !is_last || change_disable_unit(change, DRAIN_UNIT);
+}
+
+bool declared_service_remove(struct setup *setup, const char *path, const char *name)
+{
+    if (!declared_service_plan_removal(setup, path, name))
+        return false;
+    return declared_service_apply_removal(setup, path, name);
 }

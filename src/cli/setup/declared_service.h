@@ -15,7 +15,13 @@ bool declared_service_plan(struct setup *setup, const char *path, const char *na
 bool declared_service_load(struct setup *setup, const char *path, const char *name,
                            struct buffer *problem);
 
-/* Drains the service, and applies the planned changes along with the removal of `path`. */
+/* Plans the removal of `path`, and connects to the agent if that is running. */
+bool declared_service_plan_removal(struct setup *setup, const char *path, const char *name);
+
+/* After that, drains the service, and applies all planned changes. */
+bool declared_service_apply_removal(struct setup *setup, const char *path, const char *name);
+
+/* Takes both of those steps. */
 bool declared_service_remove(struct setup *setup, const char *path, const char *name);
 
 /* Plans the file from which a shipped unit takes its options, or with NULL its removal. */

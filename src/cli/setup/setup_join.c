@@ -4,6 +4,7 @@
  * nodes are then the members that were alive, and no machine is special. Those of -seeds may not exist
  * yet, so that form fails only on evidence that a join cannot work. They are stored as given, and the
  * agent keeps watching them, which is how it finds a seed node that has been rebuilt. */
+#include "catch_up_unit.h"
 #include "cluster_member.h"
 #include "loop.h"
 #include "member_address.h"
@@ -305,7 +306,11 @@ static bool join_cluster(struct setup *setup)
     if (own.key_size > 0 && !span_equal(join_token_key(&own), join_token_key(&join.token)))
         return refuse_other_key(&join, has_joined);
     join.is_member = has_joined && access(CLUSTER_FILE, F_OK) == 0;
-    return has_seeds ? join_eventually(&join) : join_now(&join);
+    if (!(has_seeds ? join_eventually(&join) : join_now(&join)))
+        return false;
+    if (own.key_size > 0)
+        return true;
+    return catch_up_units_restart(setup); /* They may have finished in another cluster. */
 }
 
 bool setup_join(const struct setup_options *options, struct buffer *error)

@@ -84,9 +84,14 @@ static void report_service(struct setup *setup, struct buffer *problem)
 
 /* --- the changes --- */
 
+static bool is_script_running(const char *name)
+{
+    return system_succeeds(FORMATTED("systemctl is-active %s", SCRIPT_UNIT(name)));
+}
+
 static bool plan_no_deploys(struct setup *setup, const char *name)
 {
-    if (system_succeeds(FORMATTED("systemctl is-active %s", SCRIPT_UNIT(name))))
+    if (is_script_running(name))
         return buffer_refuse(setup->error,
                              "the release script of %s is running; try again when it has finished",
                              name);
@@ -95,8 +100,14 @@ static bool plan_no_deploys(struct setup *setup, const char *name)
 
 static bool disable_deploys(struct setup *setup, const char *name)
 {
+    if (!change_disable_unit(&setup->change, SOCKET_UNIT(name)))
+        return false;
+    /* A script may have started since the plan was made. It has a time limit of its own. */
+    while (is_script_running(name))
+        if (!change_pause(UINT64_MAX))
+            return false;
     system_succeeds(FORMATTED("systemctl reset-failed %s", SCRIPT_UNIT(name)));
-    return change_disable_unit(&setup->change, SOCKET_UNIT(name));
+    return true;
 }
 
 static bool plan_deploys(struct setup *setup, const struct setup_options *options)
@@ -142,7 +153,7 @@ static bool add_service(struct setup *setup)
         return false;
     if (!catch_up_unit_plan(setup, options->catch_up))
         return false;
-    if (!options->catch_up && !catch_up_unit_disable(setup))
+    if (!options->catch_up && !catch_up_unit_interrupt(setup))
         return false;
     if (!change_apply(&setup->change))
         return false;
@@ -152,7 +163,7 @@ static bool add_service(struct setup *setup)
         return false;
     report_service(setup, &problem);
     if (!options->catch_up)
-        return true;
+        return catch_up_unit_disable(setup);
     return catch_up_unit_start(setup);
 }
 
@@ -163,11 +174,16 @@ static bool remove_service(struct setup *setup)
         return false;
     if (!catch_up_unit_plan(setup, false))
         return false;
-    if (!catch_up_unit_disable(setup))
+    if (!declared_service_plan_removal(setup, SERVICE_FILE(name), name))
         return false;
-    if (!declared_service_remove(setup, SERVICE_FILE(name), name))
+    if (!catch_up_unit_interrupt(setup))
         return false;
-    return disable_deploys(setup, name);
+    /* A handler that is already in its drain must not get to start the script. */
+    if (!disable_deploys(setup, name))
+        return false;
+    if (!declared_service_apply_removal(setup, SERVICE_FILE(name), name))
+        return false;
+    return catch_up_unit_disable(setup);
 }
 
 bool setup_service(const struct setup_options *options, struct buffer *error)
