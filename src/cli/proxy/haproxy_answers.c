@@ -118,10 +118,16 @@ static bool has_responded(struct span header, struct span row)
     return false;
 }
 
-bool haproxy_relay_is_unreachable(struct span header, struct span rows)
+static bool is_relay_of(struct span backend, const char *service)
+{
+    struct span suffix;
+    return span_cut_start(backend, service, &suffix) && span_equal_text(suffix, ".relay");
+}
+
+bool haproxy_relay_is_unreachable(struct span header, struct span rows, const char *service)
 {
     for (struct span row; take_line(&rows, &row);)
-        if (span_ends_with(cell_named(header, row, "# pxname"), ".relay") &&
+        if (is_relay_of(cell_named(header, row, "# pxname"), service) &&
             number_named(header, row, "type") == TYPE_SERVER &&
             number_named(header, row, "econ") > 0 && !has_responded(header, row))
             return true;

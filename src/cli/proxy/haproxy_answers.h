@@ -37,7 +37,8 @@ struct haproxy_server {
  * end. */
 bool haproxy_next_server(struct span header, struct span *rows, struct haproxy_server *server);
 
-/* Returns whether connections to the relay have failed since the reload, and it has never responded. */
-bool haproxy_relay_is_unreachable(struct span header, struct span rows);
+/* Returns whether connections to the relay of `service` have failed since the reload, and it has
+ * never responded. */
+bool haproxy_relay_is_unreachable(struct span header, struct span rows, const char *service);
 
 #endif

@@ -82,7 +82,7 @@ static bool inspect_servers(const char *name, uint64_t probe_timeout, struct pro
     if (!haproxy_ask(name, "show stat", &answer, error))
         return false;
     struct span rows = buffer_span(&answer), header = take_field(&rows, "\n");
-    if (haproxy_relay_is_unreachable(header, rows))
+    if (haproxy_relay_is_unreachable(header, rows, name))
         return buffer_refuse(error,
                              "HAProxy cannot connect to its own relay, so POST requests fail; "
                              "look for chroot or a changed user in the template");

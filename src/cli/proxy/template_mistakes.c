@@ -78,7 +78,7 @@ static bool is_rendered(struct span template)
 /* --- the relay --- */
 
 struct relay_settings {
-    bool is_used, has_shipped_server, is_moved;
+    bool is_used, is_moved;
     bool is_private;                  /* only the owner of its socket can connect */
     struct span owner, default_owner; /* from `bind` and `unix-bind` */
     struct span root, user;           /* of the workers */
@@ -87,6 +87,20 @@ struct relay_settings {
 static bool is_relay_address(struct span word)
 {
     return span_starts_with(word, "unix@${" RELAY_DIRECTORY "}");
+}
+
+/* Returns the name of the backend that has the shipped relay as a server, or an empty span. */
+static struct span find_relay_backend(struct span template)
+{
+    struct span backend = SPAN_EMPTY;
+    for (struct directive line; take_directive(&template, &line);) {
+        if (span_equal_text(line.keyword, "backend"))
+            backend = line.argument;
+        else if (span_equal_text(line.keyword, "server") &&
+                 is_relay_address(take_argument(&line.rest)))
+            return backend;
+    }
+    return SPAN_EMPTY;
 }
 
 static void read_global(struct directive line, struct relay_settings *settings)
@@ -104,14 +118,13 @@ static void read_global(struct directive line, struct relay_settings *settings)
 static struct relay_settings read_relay_settings(struct span template)
 {
     struct relay_settings settings = {0};
+    const struct span backend = find_relay_backend(template);
     bool is_global = false;
     for (struct directive line; take_directive(&template, &line);) {
         if (words_include("global program userlist", line.keyword)) { /* all three have `user` */
             is_global = span_equal_text(line.keyword, "global");
         } else if (span_equal_text(line.keyword, "use_backend")) {
-            settings.is_used |= span_ends_with(line.argument, ".relay");
-        } else if (span_equal_text(line.keyword, "server")) {
-            settings.has_shipped_server |= is_relay_address(take_argument(&line.rest));
+            settings.is_used |= backend.size > 0 && span_equal(line.argument, backend);
         } else if (span_equal_text(line.keyword, "bind") && is_relay_address(line.argument)) {
             settings.is_private = span_equal_text(option_of(line, "mode"), "600");
             settings.owner = option_of(line, "user uid");
@@ -145,7 +158,7 @@ static bool locks_out(const struct relay_settings *relay, struct span user)
 
 static bool uses_shipped_relay(const struct relay_settings *relay)
 {
-    return relay->is_used && relay->has_shipped_server && !relay->is_moved;
+    return relay->is_used && !relay->is_moved;
 }
 
 /* --- the rules --- */

@@ -60,7 +60,13 @@ TEST(a_certificates_dates_are_in_utc)
 
 static bool relay_is_unreachable(const char *rows)
 {
-    return haproxy_relay_is_unreachable(span_text(HEADER), span_text(rows));
+    return haproxy_relay_is_unreachable(span_text(HEADER), span_text(rows), "web");
+}
+
+TEST(a_users_backend_is_not_taken_for_the_relay)
+{
+    assert_false(relay_is_unreachable("smtp.relay,,2,0,10.0.0.9:25,no check,,,1,80,0,0"));
+    assert_false(relay_is_unreachable("webmail.relay,,2,0,unix,no check,,,1,80,0,0"));
 }
 
 TEST(the_relay_is_unreachable_if_it_has_failures_and_no_response)

@@ -42,6 +42,11 @@ TEST(chroot_is_refused_only_if_it_hides_a_relay_that_is_in_use)
     expect_edit("global\nchroot \"/\"\n", NULL, "");
 }
 
+TEST(a_users_backend_is_not_taken_for_the_relay)
+{
+    expect_edit(CHROOT "frontend mail\nuse_backend smtp.relay\n", "use_backend customer", "");
+}
+
 TEST(the_workers_must_be_able_to_open_the_relays_socket)
 {
     expect_edit("global\nuser nobody\n", "unix-bind", WRONG_OWNER);
@@ -61,6 +66,16 @@ TEST(a_rendered_configuration_is_refused_with_or_without_its_last_section)
     expect_edit(OWN_INSTANCE, NULL, "");
     expect_edit("global\nstats socket /run/serf-proxy/web/admin.sock\n", NULL, "");
     expect("server legacy 10.0.0.9:8000 check\n", "");
+}
+
+TEST(leaving_a_configuration_with_two_stats_sockets_needs_a_restart)
+{
+    BUFFER(running, TEXT_SIZE_MAX);
+    for (int count = 1; count <= 2; count++) {
+        proxy_template_add_stats("/run/serf-proxy/billing-api/stats.sock", 100, &running);
+        assert_int_equal(template_needs_restart(span_text("global\n"), buffer_span(&running)),
+                         count == 2);
+    }
 }
 
 TEST(a_template_follows_discovery_through_a_block_or_dns)
