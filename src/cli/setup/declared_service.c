@@ -179,6 +179,18 @@ static bool has_other_services(const char *path)
     return found;
 }
 
+/* A deploy's handler may have ended the drain already, and the agent then refuses the command. */
+static bool end_drain(struct setup *setup, const char *name, const char *command)
+{
+    if (change_run(&setup->change, command, NULL))
+        return true;
+    SCOPED(json_decrefp) json_t *report = local_services_fetch(setup->client, IGNORED_ERROR);
+    if (!report || local_services_maintenance(report, name))
+        return false;
+    buffer_reset(setup->error);
+    return true;
+}
+
 static bool remove_drained(struct setup *setup, const char *name)
 {
     struct machine_change *change = &setup->change;
@@ -201,7 +213,7 @@ static bool remove_drained(struct setup *setup, const char *name)
         return false;
     if (!reload_until(setup, name, false))
         return false;
-    return change_run(change, end, NULL);
+    return end_drain(setup, name, end);
 }
 
 bool declared_service_plan_removal(struct setup *setup, const char *path, const char *name)
