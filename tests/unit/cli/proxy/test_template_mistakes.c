@@ -26,8 +26,8 @@ static void expect_edit(const char *added, const char *removed, const char *reas
     BUFFER(text, TEXT_SIZE_MAX);
     buffer_append_text(&text, added);
     assert_true(proxy_template_write(&spec, &text, IGNORED_ERROR));
-    for (char *found; removed && (found = strstr(buffer_text(&text), removed));)
-        *found = '#';
+    for (const char *found; removed && (found = strstr(buffer_text(&text), removed));)
+        text.data[found - buffer_text(&text)] = '#';
     expect(buffer_text(&text), reason);
 }
 
