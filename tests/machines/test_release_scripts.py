@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from agents import timeout_after, wait_until
+from agents import TIMEOUT_S, timeout_after, wait_until
 from machine import booted
 from steady_requests import HttpClient, SteadyRequests
 from walkthrough import EXAMPLES
@@ -99,6 +99,19 @@ def test_a_script_that_drains_its_machine_for_a_reboot_is_not_taken_for_a_scale_
         second.boot()
         second.must("sudo systemctl start web")
         assert "Done: web-1, web-2\n" in printed.result()
+
+
+@pytest.mark.parametrize("action, is_scale_in", [("reboot", False), ("poweroff", True)])
+def test_only_a_machine_that_powers_off_in_its_turn_is_skipped(machines, web, action, is_scale_in):
+    second = machines[1]
+    set_script(second, f"systemctl {action}; sleep 60")
+    try:
+        done = web.run("sudo serf deploy -settle=0s web v3 2>&1")
+        second.process.wait(TIMEOUT_S)  # With --keep-unit, systemd-nspawn also exits at a reboot.
+    finally:
+        second.power_off()
+        second.boot()
+    assert (done.returncode == 0, "Skipped: web-2" in done.stdout) == (is_scale_in, is_scale_in), done.stdout
 
 
 def test_a_failed_script_shows_its_last_lines_unless_output_is_hidden(web):

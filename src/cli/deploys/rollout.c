@@ -553,11 +553,17 @@ static void note_departure(struct rollout *rollout, struct rollout_instance *ins
     rollout->departed = instance;
 }
 
+/* The drain before a reboot is reported as a running turn, because a release can cause one. */
+static bool is_drained_to_leave(const struct rollout_instance *instance)
+{
+    return !instance->report.running && (instance->view.state == HEALTH_MAINTENANCE ||
+                                         instance->report.state == HEALTH_MAINTENANCE);
+}
+
 static void watch_finished(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
 {
     if (instance->view.presence != PRESENCE_GONE) /* A member that is reaped has no tags. */
-        instance->is_retiring = instance->view.state == HEALTH_MAINTENANCE ||
-                                instance->report.state == HEALTH_MAINTENANCE;
+        instance->is_retiring = is_drained_to_leave(instance);
     if (instance->view.presence == PRESENCE_DOWN) {
         set_status(rollout, ROLLOUT_DOWN_LATER, instance);
     } else if (!instance_is_alive(instance)) {

@@ -586,6 +586,18 @@ TEST(any_number_may_drain_and_leave_after_their_turns_but_none_may_crash)
     }
 }
 
+TEST(a_second_machine_that_leaves_for_a_reboot_after_its_turn_stops_a_deploy)
+{
+    WORLD(5);
+    pipeline->rollout.options.is_deploy = true;
+    run_until(world, &pipeline->visits[4].began_at);
+    for (size_t i = 0; i < 2; i++) {
+        world->machines[i].is_drained = true;
+        depart(world, i, DRAINS_AND_LEAVES);
+    }
+    assert_ends(world, ROLLOUT_DEPARTED, 5);
+}
+
 TEST(a_release_that_shuts_every_machine_down_in_good_order_stops_at_the_second)
 {
     WORLD(5);
