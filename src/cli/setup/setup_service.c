@@ -102,10 +102,12 @@ static bool disable_deploys(struct setup *setup, const char *name)
 {
     if (!change_disable_unit(&setup->change, SOCKET_UNIT(name)))
         return false;
-    /* A script may have started since the plan was made. It has a time limit of its own. */
+    /* A script may have started since the plan was made. It has a time limit of its own. A signal
+     * does not end the wait, because systemd refuses to start the socket again until then. */
+    if (is_script_running(name))
+        printf("Waiting for the release script of %s\n", name);
     while (is_script_running(name))
-        if (!change_pause(UINT64_MAX))
-            return false;
+        change_pause(UINT64_MAX);
     system_succeeds(FORMATTED("systemctl reset-failed %s", SCRIPT_UNIT(name)));
     return true;
 }
