@@ -114,6 +114,15 @@ def test_only_a_machine_that_powers_off_in_its_turn_is_skipped(machines, web, ac
     assert (done.returncode == 0, "Skipped: web-2" in done.stdout) == (is_scale_in, is_scale_in), done.stdout
 
 
+def test_setup_points_out_a_port_that_another_service_has(web):
+    try:
+        assert "the service web also has port 8000" in web.must("sudo serf setup service web-staging 8000")
+        web.must("sudo serf setup service -remove web-staging")
+        assert "Notice" not in web.must("sudo serf setup service web-staging 8001") + web.must(SERVICE)
+    finally:
+        web.must("sudo serf setup service -remove web-staging")
+
+
 def test_a_failed_script_shows_its_last_lines_unless_output_is_hidden(web):
     set_script(web, r"seq 2000; printf '\033[2Jthere is no such release' >&2; exit 22")
     printed = deploy(web, status=1)

@@ -76,7 +76,8 @@ static bool probe_address(struct join *join, const struct endpoint *address)
            buffer_refuse(
                join->setup->error,
                "duplicate name: the member at %s is also called %s; change this machine's "
-               "host name, or set node_name in a file in " CONFIG_DIRECTORY,
+               "host name, or set node_name in a file in " CONFIG_DIRECTORY ". If this machine "
+               "replaces that one, try again once the cluster has noticed that it is gone",
                ENDPOINT_TEXT(&holder), name);
 }
 

@@ -50,6 +50,19 @@ static void warn_about_redirects(struct setup *setup)
     }
 }
 
+/* This may be intended, as for virtual hosts or while a service is being renamed. */
+static void mention_shared_port(struct setup *setup, const struct service *declared)
+{
+    struct member_health health = member_health_of(setup->self);
+    for (struct service other; member_health_next_service(&health, &other);)
+        if (other.port == declared->port && !service_name_equal(other.name, declared->name))
+            buffer_printf(&setup->report,
+                          "Notice: the service %.*s also has port %u on this machine, so the "
+                          "clients of both reach the same application. If that is a mistake, "
+                          "repeat this command with the right port.\n",
+                          SPAN_PRINT(other.name), other.port);
+}
+
 static void report_service(struct setup *setup, struct buffer *problem)
 {
     const char *name = setup->options->name;
@@ -67,6 +80,8 @@ static void report_service(struct setup *setup, struct buffer *problem)
             name, buffer_text(problem), place);
     else
         buffer_printf(out, "%s is healthy, and published at %s.\n", name, place);
+    if (service.port)
+        mention_shared_port(setup, &service);
     if (problem->size == 0 && service.port)
         warn_about_listener(setup, place);
     if (problem->size == 0)
