@@ -75,6 +75,24 @@ def test_an_outdated_instance_serves_only_while_no_current_one_is_healthy(fleet)
     fleet.wait(healthy="b")
 
 
+def test_the_status_names_an_instance_that_serves_an_old_release_for_lack_of_a_current_one(fleet):
+    warning = "serving an old release: b missed a deploy"
+    a, b = fleet.start("ab")
+    fleet.deploy("-node=a", "canary")
+    a.shut_down()
+    fleet.wait(healthy="b")
+    assert warning not in fleet.lb.cli("status")
+    a.boot()
+    fleet.wait(healthy="ab")
+    fleet.miss(b)
+    fleet.wait(healthy="a", outdated="b")
+    assert warning not in fleet.lb.cli("status")
+    a.shut_down()
+    wait_until(lambda: warning in fleet.lb.cli("status"), "the status warns")
+    fleet.deploy("v3")
+    wait_until(lambda: warning not in fleet.lb.cli("status"), "another deploy ends the warning")
+
+
 @pytest.mark.parametrize("selection", ["-node=a", "-tag=canary=yes"])
 def test_a_canary_outdates_nothing_and_is_not_spread(fleet, selection):
     a, b = fleet.start("ab")

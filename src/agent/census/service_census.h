@@ -54,6 +54,8 @@ struct service_instance {
     struct span service, member;
     struct span version; /* that `serf deploy` has installed, or empty */
     size_t tag_space;    /* the bytes that its member's tags have left for a missing version */
+    uint64_t stamp;      /* of its last deploy (deploy_stamp.h), or 0 */
+    bool complete;       /* that deploy has marked it */
     bool outdated;       /* its member is alive, and says that it has missed a deploy */
     bool is_closing;     /* see struct service */
     enum instance_state state;
@@ -84,6 +86,8 @@ struct service_count {
     size_t longest_version; /* of a live instance, in bytes */
     uint64_t down_since;    /* when it was first seen as SERVICE_DOWN; otherwise 0 */
     uint64_t short_since;   /* when it was first seen with fewer instances than expected, or 0 */
+    /* The stamp of the last complete deploy among all instances, and among the healthy ones, or 0. */
+    uint64_t last_mark, last_healthy_mark;
     /* Sorted by member. Those that have left are included even if they are not counted. */
     const struct service_instance *instances;
     size_t instance_count;

@@ -123,6 +123,25 @@ static bool write_outdated(const struct service_count *service, struct json_writ
     return true;
 }
 
+/* It has missed a deploy, but is not outdated, because that takes a healthy peer. */
+static bool is_fallback(const struct service_count *service,
+                        const struct service_instance *instance)
+{
+    return instance->state == INSTANCE_HEALTHY && !instance->outdated && instance->stamp > 0 &&
+           instance->stamp < service->last_mark && service->last_healthy_mark < service->last_mark;
+}
+
+static void write_fallback(const struct service_count *service, struct json_writer *json)
+{
+    BUFFER(detail, SUMMARY_SIZE_MAX);
+    if (!write_members(service, is_fallback, "fallback", json, &detail))
+        return;
+    buffer_append_text(
+        &detail,
+        " missed a deploy, and no current instance is healthy; bring one back, or deploy again");
+    json_field_string(json, "fallback_detail", buffer_span(&detail));
+}
+
 void version_report_write(const struct service_census *census, const struct service_count *service,
                           struct json_writer *json)
 {
@@ -133,6 +152,7 @@ void version_report_write(const struct service_census *census, const struct serv
     if (!has_outdated && groups.count <= 1 && groups.items[0].version.size == 0 &&
         !service_is_being_deployed(census, service->name))
         return;
+    write_fallback(service, json);
     write_versions(&groups, json, &summary);
     if (write_members(service, service_instance_lacks_tag_space, "full_tags", json, &full))
         buffer_printf(&summary, "; the tags of %s have no space for the version",

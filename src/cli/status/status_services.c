@@ -23,11 +23,21 @@ static bool has_versions(const json_t *service)
     return json_is_string(json_object_get(service, "version_detail"));
 }
 
+static void write_warning(const char *label, struct span detail, size_t column,
+                          struct styled_text *text)
+{
+    if (detail.size == 0)
+        return;
+    styled_column(text, column);
+    styled_put(text, STYLE_WARNING, span_text(label));
+    styled_put(text, STYLE_PLAIN, detail);
+    styled_end_line(text);
+}
+
 static void write_versions(const json_t *service, size_t column, struct styled_text *text)
 {
     const char *detail = json_string_value(json_object_get(service, "version_detail"));
     bool is_mixed = json_is_true(json_object_get(service, "mixed_versions"));
-    const char *outdated = json_string_value(json_object_get(service, "outdated_detail"));
     const json_t *deploy;
     size_t i;
     if (!detail)
@@ -37,12 +47,8 @@ static void write_versions(const json_t *service, size_t column, struct styled_t
                span_text(is_mixed ? "mixed versions: " : "version "));
     styled_put(text, STYLE_PLAIN, span_text(detail));
     styled_end_line(text);
-    if (outdated) {
-        styled_column(text, column);
-        styled_put(text, STYLE_WARNING, span_text("outdated: "));
-        styled_put(text, STYLE_PLAIN, span_text(outdated));
-        styled_end_line(text);
-    }
+    write_warning("outdated: ", text_of(service, "outdated_detail"), column, text);
+    write_warning("serving an old release: ", text_of(service, "fallback_detail"), column, text);
     json_array_foreach (json_object_get(service, "deploys"), i, deploy) {
         styled_column(text, column);
         styled_printf(text, STYLE_PLAIN, "deploying %s, started on %s",

@@ -439,9 +439,11 @@ function drawFacts() {
 
 const CARDS = {down: "failed", degraded: "unhealthy", maintenance: "maintenance", healthy: "alive"};
 
-const versionLines = ({version_detail: detail, mixed_versions: mixed, outdated_detail: outdated, deploys}) => !deploys ? [] : [
+const versionLines = ({version_detail: detail, mixed_versions: mixed, outdated_detail: outdated,
+  fallback_detail: fallback, deploys}) => !deploys ? [] : [
   brief(mixed ? "version mixed" : "version quiet", (mixed ? "Mixed versions: " : "") + detail),
   ...outdated ? [make("span", "version mixed outdated", `Outdated: ${outdated}`)] : [],
+  ...fallback ? [make("span", "version mixed", `Serving an old release: ${fallback}`)] : [],
   ...deploys.map(({version, member}) => brief("version deploying", `Deploying ${version}, started on ${member}`))];
 
 function drawServices() {
