@@ -45,7 +45,8 @@ def bytes_of_each(clusters: list[Cluster], seconds: float) -> list[int]:
 
 
 def monthly_rows(bench: Any) -> Iterator[Row]:
-    keys = {"unencrypted": {}, "encrypted": {"encrypt_key": base64.b64encode(os.urandom(32)).decode()}}
+    keys: dict[str, dict[str, str]] = {
+        "unencrypted": {}, "encrypted": {"encrypt_key": base64.b64encode(os.urandom(32)).decode()}}
     clusters: dict[str, Cluster] = {}
     with contextlib.ExitStack() as stack:
         for name, (profile, config) in SETTINGS.items():
