@@ -21,6 +21,7 @@ struct fake_serf {
     unsigned inputs, packets, advances, resolved, failed, opened, ended, data, accepted;
     enum error_code failure_code; /* of the stream that failed last */
     unsigned packets_at_first_advance;
+    uint64_t last_input;  /* the time of the last input */
     struct endpoint from; /* the source of the last packet or stream */
     struct endpoint answer;
     bool freed;
