@@ -141,8 +141,8 @@ def test_make_install_stages_everything_below_destdir(installed):
         "usr/local/share/fish/vendor_completions.d/serf.fish", "usr/local/share/cserf/serf.rules.yml",
         "usr/local/share/cserf/serf.dashboard.json", "usr/local/share/cserf/sandbox.conf",
         *(f"usr/local/lib/systemd/system/serf-{unit}" for unit in (
-            "drain.service", "drain.service.d/serf-drain.conf", "deploy@.socket", "deploy@.service", "proxy@.service",
-            "proxy-render@.service")),
+            "drain.service", "drain.service.d/serf-drain.conf", "deploy@.socket", "deploy@.service", "catch-up@.service",
+            "proxy@.service", "proxy-render@.service")),
     }
     assert wanted <= found
     assert not [name for name in found - wanted if "cserf" not in name]
