@@ -67,14 +67,13 @@ def cost_of(cluster: Cluster, work: Callable[[], object]) -> Cost:
     return Cost(time.monotonic() - began, (cluster.cpu_seconds() - cpu) / count, (loopback_bytes() - sent) / count)
 
 
-def cost_of_deploy(bench: Any, cluster: Cluster, release: int, idle: Cost) -> Cost:
-    """Returns the command's duration, and the cost above that of an idle agent, including the gossip that follows."""
-    command = cost_of(cluster, lambda: cluster.agents[0].cli("deploy", "-batch=25%", SITE, commit(SITE, release),
-                                                             timeout=bench.cutoff(DEPLOY_CUTOFF_SECONDS)))
-    after = cost_of(cluster, lambda: time.sleep(bench.scale.quiet_seconds))
-    periods = (command.seconds + after.seconds) / idle.seconds
-    return Cost(command.seconds, command.cpu_seconds + after.cpu_seconds - periods * idle.cpu_seconds,
-                command.sent + after.sent - periods * idle.sent)
+def cost_of_deploy(bench: Any, cluster: Cluster, release: int) -> Cost:
+    """Returns the whole cost while the command runs. An idle agent's CPU time varies too much to be subtracted."""
+    cost = cost_of(cluster, lambda: cluster.agents[0].cli("deploy", "-batch=25%", SITE, commit(SITE, release),
+                                                          timeout=bench.cutoff(DEPLOY_CUTOFF_SECONDS)))
+    bench.progress(f"deploy {release + 1}: {cost}")
+    time.sleep(bench.scale.quiet_seconds)
+    return cost
 
 
 def deploy_rows(bench: Any) -> Iterator[Row]:
@@ -82,10 +81,11 @@ def deploy_rows(bench: Any) -> Iterator[Row]:
         bench.progress(f"{count} instances")
         with instances(bench, count) as cluster:
             idle = cost_of(cluster, lambda: time.sleep(bench.scale.idle_seconds))
-            costs = [cost_of_deploy(bench, cluster, release, idle) for release in range(bench.scale.deploys)]
+            bench.progress(f"idle: {idle}")
+            costs = [cost_of_deploy(bench, cluster, release) for release in range(bench.scale.deploys)]
         where = f"{count} instances"
         yield Row(f"CPU per minute of an idle agent, {where}", idle.cpu_seconds * 60e3 / idle.seconds, None, "ms")
         yield Row(f"bytes a second sent by an idle agent, {where}", idle.sent / idle.seconds, None, "B")
         yield median_row(f"duration of a deploy, {where}", [cost.seconds for cost in costs], unit="s")
-        yield median_row(f"added CPU of an agent for a deploy, {where}", [cost.cpu_seconds * 1e3 for cost in costs], unit="ms")
-        yield median_row(f"added traffic of an agent for a deploy, {where}", [cost.sent / 1e3 for cost in costs], unit="KB")
+        yield median_row(f"CPU of an agent during a deploy, {where}", [cost.cpu_seconds * 1e3 for cost in costs], unit="ms")
+        yield median_row(f"traffic of an agent during a deploy, {where}", [cost.sent / 1e3 for cost in costs], unit="KB")
