@@ -28,6 +28,14 @@ class Page(http.server.BaseHTTPRequestHandler):
     do_POST = do_GET
 http.server.ThreadingHTTPServer((sys.argv[1], int(sys.argv[2])), Page).serve_forever()
 """
+# It holds a removal between its plan and its first change, until a release script has started.
+PAUSING_SYSTEMCTL = """#!/bin/sh
+if [ "$*" = "disable serf-deploy@web.socket" ]; then
+    touch /srv/flag-planned
+    timeout 60 sh -c 'until [ -e /srv/flag-started ]; do sleep 0.1; done'
+fi
+exec /bin/systemctl "$@"
+"""
 
 
 def set_script(machine, text):
@@ -112,6 +120,24 @@ def test_only_a_machine_that_powers_off_in_its_turn_is_skipped(machines, web, ac
         second.power_off()
         second.boot()
     assert (done.returncode == 0, "Skipped: web-2" in done.stdout) == (is_scale_in, is_scale_in), done.stdout
+
+
+@pytest.mark.parametrize("ending", ["", "trap '' TERM; sleep 8 >/dev/null 2>&1 &"], ids=["plain", "slow child"])
+def test_an_interrupted_removal_waits_for_the_script_and_restores_deploys(web, ending):
+    set_script(web, "touch /srv/flag-started\n"
+                    "while systemctl is-active --quiet serf-deploy@web.socket; do sleep 0.1; done\n"
+                    f"kill $(cat /srv/flag-pid); sleep 5\n{ending}")
+    web.must("sudo install /dev/stdin /usr/local/sbin/systemctl", PAUSING_SYSTEMCTL)
+    try:
+        with ThreadPoolExecutor() as pool:
+            removal = pool.submit(web.run, "sudo sh -c 'echo $$ >/srv/flag-pid; exec serf setup service -remove web'")
+            web.wait("test -e /srv/flag-planned")
+            deploy(web)
+            assert "All changes have been undone" in removal.result().stderr
+    finally:
+        web.must("sudo rm /usr/local/sbin/systemctl")
+    set_script(web, "true")
+    deploy(web, "v2")
 
 
 def test_setup_points_out_a_port_that_another_service_has(web):

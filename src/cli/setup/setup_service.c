@@ -104,6 +104,13 @@ static bool is_script_running(const char *name)
     return system_succeeds(FORMATTED("systemctl is-active %s", SCRIPT_UNIT(name)));
 }
 
+/* The unit is also busy while systemd stops the processes that the script has left behind. */
+static bool is_script_unit_busy(const char *name)
+{
+    return system_succeeds(FORMATTED(
+        "systemctl is-active %s | grep -Ex 'active|activating|deactivating'", SCRIPT_UNIT(name)));
+}
+
 static bool plan_no_deploys(struct setup *setup, const char *name)
 {
     if (is_script_running(name))
@@ -119,9 +126,9 @@ static bool disable_deploys(struct setup *setup, const char *name)
         return false;
     /* A script may have started since the plan was made. It has a time limit of its own. A signal
      * does not end the wait, because systemd refuses to start the socket again until then. */
-    if (is_script_running(name))
+    if (is_script_unit_busy(name))
         printf("Waiting for the release script of %s\n", name);
-    while (is_script_running(name))
+    while (is_script_unit_busy(name))
         change_pause(UINT64_MAX);
     system_succeeds(FORMATTED("systemctl reset-failed %s", SCRIPT_UNIT(name)));
     return true;
