@@ -264,6 +264,23 @@ def test_a_service_names_its_outdated_instances_and_the_repair(cluster, start, t
     page.wait_texts("#service-list .outdated", ["Outdated: <b> missed a deploy; run: serf deploy -catch-up web"])
 
 
+def test_a_service_names_the_instances_that_serve_an_old_release(cluster, start, tmp_path):
+    flags = "-tag=svc:web=80:passing", "-event-handler=query:deploy-web=true"
+    first, _, page = start(*flags)
+    old = cluster.agent(OURS, "<b>", *flags, f"-snapshot={tmp_path}/snapshot", profile="local", join=[first])
+    first.cli("wait", "-service=web", "-alive=2")
+    first.cli("deploy", "-min-healthy=0", "-settle=0", "web", "v1")
+    old.cli("maint", "-enable")
+    wait_until(lambda: "<b>" not in first.cli("members", "-service=web"), "the drain is known")
+    first.cli("deploy", "-min-healthy=0", "-settle=0", "web", "v2")
+    old.cli("maint", "-disable")
+    warnings = "[...document.querySelectorAll('#service-list .version')].slice(1).map(line => line.textContent)"
+    page.wait(warnings, ["Outdated: <b> missed a deploy; run: serf deploy -catch-up web"])
+    first.cli("maint", "-enable")
+    page.wait(warnings, ["Serving an old release: <b> missed a deploy, and no current instance is healthy; "
+                         "bring one back, or deploy again"])
+
+
 def test_each_job_is_shown_with_its_runner(cluster, start):
     first, _, page = start()
     page.wait("document.querySelector('#jobs')?.hidden", True)
