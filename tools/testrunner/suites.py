@@ -27,6 +27,7 @@ from testrunner.unit import SANITIZED, SANITIZERS
 PYTEST = (sys.executable, "-m", "pytest")
 RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 45 * 60  # Under the sanitizers, a file of simulations shares the CPU with other jobs for most of the run.
+MACHINES_TIMEOUT_S = 2 * FILE_TIMEOUT_S  # Files that boot machines are not sharded, and a dozen of them share the CPU.
 PART_S = 75  # A file that takes longer is split into shards of about this length.
 TEST_GUESS_S, SLOW_TEST_GUESS_S = 10, 45  # for each test function of a file without a recorded duration
 # The stage of each directory under tests/ that is not part of `make test`.
@@ -180,10 +181,11 @@ def run_file(selection: Selection, shard: str, passed: Collection[str] = ()) -> 
         environment.update({name: f"{options}:log_path={stem}" for name, options in SANITIZERS.items()})
     command = [*own_network()[0], *PYTEST, "-q", "-p", "no:cacheprovider", "-p", "testrunner.plugin",
                "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", "-m", marked, *(selection.tests or [path])]
-    result = run([*reaper.launcher(FILE_TIMEOUT_S), *command], environment, directory=selection.tree)
+    timeout_s = MACHINES_TIMEOUT_S if needs_packages(path, selection.tree) else FILE_TIMEOUT_S
+    result = run([*reaper.launcher(timeout_s), *command], environment, directory=selection.tree)
     output, status = result.stdout, str(result.returncode)
     if result.returncode == reaper.TIMED_OUT:
-        status = f"a timeout after {FILE_TIMEOUT_S // 60} minutes"
+        status = f"a timeout after {timeout_s // 60} minutes"
     tally = Tally()
     rerun = f"pytest {build} {path}"
     if os.path.exists(f"{stem}.xml"):
