@@ -227,7 +227,7 @@ def test_the_upgrade_steps_leave_no_process_with_the_old_binary(site):
 
 def test_the_key_rotation_of_the_manual_keeps_the_keys_out_of_the_journal(site):
     shell, *commands = (line[2:] for line in code_block("encryption.md", "keys -install").splitlines())
-    site.lb.must("\n".join([f"{shell} <<'EOF'", "set -eo pipefail", *commands, "EOF"]))
+    site.lb.must("\n".join([f"SHELL=/bin/bash {shell} <<'EOF'", "set -eo pipefail", *commands, "EOF"]))
     key, = re.findall(r"(\S+) +\[3/3\]", site.lb.must("sudo serf keys -list"))
     assert key != site.key
     for machine in site.machines:
@@ -303,9 +303,8 @@ def test_what_does_not_return_from_a_patch_night_stays_an_outage(site):
         return done.returncode == 1 and "Service web has 1 healthy instance; expected 2" in done.stdout, done.stdout
     wait_until(is_a_warning, "only the second instance is missing")
     site.webs[1].boot()
-    site.wait_states("failing", "passing")  # web-1 lost its version along with the service, and is outdated like a new instance.
-    assert "Done: web-1\n" in site.lb.must("sudo serf deploy -catch-up web 2>&1")
-    site.wait_healthy()
+    site.wait_healthy()  # web-1 has missed no deploy, and has kept its stamp.
+    assert "Nothing to catch up" in site.lb.must("sudo serf deploy -catch-up web 2>&1")
 
 
 def test_the_drop_in_of_the_manual_allows_dns_on_port_53(site):
