@@ -71,7 +71,7 @@ def cost_of_deploy(bench: Any, cluster: Cluster, release: int) -> Cost:
     """Returns the whole cost while the command runs. An idle agent's CPU time varies too much to be subtracted."""
     cost = cost_of(cluster, lambda: cluster.agents[0].cli("deploy", "-batch=25%", SITE, commit(SITE, release),
                                                           timeout=bench.cutoff(DEPLOY_CUTOFF_SECONDS)))
-    bench.progress(f"deploy {release + 1}: {cost}")
+    bench.progress(f"deploy {release + 1} took {cost.seconds:.0f} s")
     time.sleep(bench.scale.quiet_seconds)
     return cost
 
@@ -81,7 +81,6 @@ def deploy_rows(bench: Any) -> Iterator[Row]:
         bench.progress(f"{count} instances")
         with instances(bench, count) as cluster:
             idle = cost_of(cluster, lambda: time.sleep(bench.scale.idle_seconds))
-            bench.progress(f"idle: {idle}")
             costs = [cost_of_deploy(bench, cluster, release) for release in range(bench.scale.deploys)]
         where = f"{count} instances"
         yield Row(f"CPU per minute of an idle agent, {where}", idle.cpu_seconds * 60e3 / idle.seconds, None, "ms")
