@@ -5,6 +5,7 @@ Every request is a POST, which no client library repeats by itself. Suspicions l
 
 import concurrent.futures
 import contextlib
+import http.client
 import os
 import re
 import shutil
@@ -47,12 +48,16 @@ def installed(program):
     return shutil.which(program) or pytest.skip(f"{program} is not installed: tools/install-packages test slow-test")
 
 
-def build(runtime, directory):
+def build(runtime, directory, java_edits=()):
     """Puts the page's code and the driver that calls it into a directory, and returns the command that runs them."""
     shutil.copytree(DRIVERS, directory, dirs_exist_ok=True)
     for name in ("serf.security", "Services.java", "services.go", "services.mjs", "services.py"):
         (directory / name).write_text(block(name), "utf-8")
     if runtime == "java":
+        for old, new in java_edits:
+            source = (directory / "Services.java").read_text("utf-8")
+            assert old in source
+            (directory / "Services.java").write_text(source.replace(old, new), "utf-8")
         subprocess.run([installed("javac"), "Services.java", "Driver.java"], cwd=directory, check=True)
         return [*re.search(r"(?m)^\$ (java .*) -jar app.jar$", PAGE)[1].split(), "-XX:TieredStopAtLevel=1", "Driver"]
     if runtime == "go":
@@ -115,6 +120,7 @@ class Site:
             http {{ server {{
                 listen {host}:{PORT}; access_log off; {settings}
                 location / {{ return 200 $server_addr; }}
+                location /counted {{ access_log {directory}/counted.log; return 200 $server_addr; }}
                 location /no-response {{ access_log {directory}/no-response.log; return 444; }}
             }} }}"""
         (directory / "nginx.conf").write_text(nginx.without_privileges(config, directory), "utf-8")
@@ -142,6 +148,14 @@ class Site:
         self.drained.remove(host)
         self._wait_for_dns()
 
+    def counted_posts(self):
+        """Returns how many POSTs to /counted have arrived. nginx logs them before it answers a later request."""
+        for host in self.servers:
+            with contextlib.closing(http.client.HTTPConnection(host, PORT, timeout=TIMEOUT_S)) as connection:
+                connection.request("GET", "/")
+                connection.getresponse()
+        return sum(log.read_text("utf-8").count('"POST ') for log in self.cluster.directory.glob("*/counted.log"))
+
     def crash_service(self, host):
         self.servers[host].kill()
         self.servers[host].wait()
@@ -156,11 +170,11 @@ def _programs(tmp_path_factory):
     """Returns the directory and the command of a runtime's driver, which is built on first use."""
     made = {}
 
-    def programs(runtime):
-        if runtime not in made:
+    def programs(runtime, java_edits):
+        if (runtime, java_edits) not in made:
             directory = tmp_path_factory.mktemp(runtime)
-            made[runtime] = directory, build(runtime, directory)
-        return made[runtime]
+            made[runtime, java_edits] = directory, build(runtime, directory, java_edits)
+        return made[runtime, java_edits]
     return programs
 
 
@@ -168,8 +182,8 @@ def _programs(tmp_path_factory):
 def _start(cluster, programs):
     """Starts a site and a client, which uses the page's code unless `mode` names one of the runtime's own clients."""
     with contextlib.ExitStack() as stack:
-        def start(runtime, mode="recipe", path="/", server_settings="", without=None):
-            directory, command = programs(runtime)
+        def start(runtime, mode="recipe", path="/", server_settings="", without=None, java_edits=()):
+            directory, command = programs(runtime, java_edits)
             site = Site(cluster, stack, server_settings)
             command = [word for word in command if not without or without not in word]
             return site, stack.enter_context(contextlib.closing(Driver(directory, command, mode, path)))
@@ -257,6 +271,28 @@ def test_a_post_that_reached_a_server_is_not_repeated(start, runtime, tmp_path):
     with pytest.raises(RequestFailed):
         driver()
     assert sum(log.read_text("utf-8").count('"POST ') for log in tmp_path.glob("*/no-response.log")) == 1
+
+
+@pytest.mark.slow
+def test_java_sends_a_post_exactly_once_if_its_connection_opens_just_as_the_timeout_fires(start):
+    """The short timeout makes that race common."""
+    edits = ("ofMillis(250)", "ofMillis(2)"), ("retries = 30", "retries = 1000000"), ("sleep(50)", "sleep(0)")
+    site, driver = start("java", path="/counted", java_edits=edits)
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        answers = list(pool.map(driver, range(500)))
+    assert site.counted_posts() == len(answers)
+
+
+@pytest.mark.slow
+def test_java_does_not_repeat_a_post_whose_response_has_timed_out(start):
+    site, driver = start("java", path="/counted")
+    for server in site.servers.values():
+        server.send_signal(signal.SIGSTOP)
+    with pytest.raises(RequestFailed, match="request timed out"):
+        driver()
+    for server in site.servers.values():
+        server.send_signal(signal.SIGCONT)
+    assert site.counted_posts() == 1
 
 
 @pytest.mark.slow
