@@ -1,5 +1,6 @@
 """examples/compose.yaml, run by podman: its services in one network, with an address for each member."""
 
+import os
 import re
 import shutil
 import subprocess
@@ -19,6 +20,7 @@ EXAMPLES = REPOSITORY / "examples"
 SERVICES = yaml.safe_load((EXAMPLES / "compose.yaml").read_text("utf-8"))["services"]
 MEMBERS = [f"127.0.9.{number}" for number in (1, 2, 3)]
 AGENT = "127.0.9.4"
+PROJECT = f"cserf-compose-{os.getpid()}"  # A run that is killed leaves its containers behind.
 
 
 @pytest.fixture(scope="module")
@@ -48,11 +50,11 @@ def run(private_network, tmp_path):
     def start(service, name, *options, environment=()):
         """The parts of the service that podman has other words for are in `options`."""
         settings = {**SERVICES[service].get("environment", {}), **dict(environment)}
-        done = podman("run", "--detach", "--name", f"compose-{name}", "--network=host", *LIMITS,
+        done = podman("run", "--detach", "--name", f"{PROJECT}-{name}", "--network=host", *LIMITS,
                       *(f"--env={key}={value}" for key, value in settings.items()),
                       *(["--user=root"] if SERVICES[service].get("user") == "root" else []),
                       f"--volume={tmp_path}:/shared", *options, *SERVICES[service].get("command", []), text=True)
-        names.append(f"compose-{name}")
+        names.append(f"{PROJECT}-{name}")
         assert done.returncode == 0, done.stderr
     yield start
     for name in reversed(names):
@@ -75,7 +77,7 @@ def test_the_balancer_follows_the_members(run, balancer_root, tmp_path):
         run("serf", host[-1], IMAGE, environment=at(host))
     run("balancer", "balancer", "--rootfs", str(balancer_root))
     run("agent", "agent", IMAGE, environment=at(AGENT))
-    run("render", "render", "--pid=container:compose-balancer", f"--env=SERF_RPC_ADDR={AGENT}:7373",
+    run("render", "render", f"--pid=container:{PROJECT}-balancer", f"--env=SERF_RPC_ADDR={AGENT}:7373",
         f"--volume={EXAMPLES}/haproxy.cfg.tmpl:/haproxy.cfg.tmpl:ro", IMAGE)
 
     def servers():
@@ -83,6 +85,6 @@ def test_the_balancer_follows_the_members(run, balancer_root, tmp_path):
         return re.findall(r"server member-(\d) ", path.read_text("utf-8")) if path.exists() else []
     wait_until(lambda: servers() == ["1", "2", "3"], "the balancer's file has the three members")
     wait_until(is_answered, "a member answers through the balancer")
-    podman("stop", "compose-2")
+    podman("stop", f"{PROJECT}-2")
     wait_until(lambda: servers() == ["1", "3"], "the member that left is not in the file")
     wait_until(is_answered, "a member answers through the balancer")
