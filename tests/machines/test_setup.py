@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from agents import REPOSITORY, timeout_after
+from build_lock import build_lock
 from machine import booted, on_each
 from manual import code_block
 from setup_steps import (KEYRING, SERVICE, UNITS, block, form_cluster, fresh_site, refusal, set_up, start_application,
@@ -333,8 +334,9 @@ def test_the_example_for_podman_replaces_a_container_that_outlives_the_script(si
 def test_setup_works_right_after_make_install(site):
     machine = site.lb
     machine.must("sudo apt purge -y cserf")
-    subprocess.run([REPOSITORY / "tools/install-built"], check=True,
-                   env={**os.environ, "DESTDIR": str(machine.root), "PREFIX": "", "SYSCONFDIR": ""})
+    with build_lock():
+        subprocess.run([REPOSITORY / "tools/install-built"], check=True,
+                       env={**os.environ, "DESTDIR": str(machine.root), "PREFIX": "", "SYSCONFDIR": ""})
     assert "Created the user _cserf" in set_up(machine, "cluster")
     start_application(machine)
     for command in (SERVICE, "proxy web"):

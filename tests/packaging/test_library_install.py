@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from agents import OURS, REPOSITORY
+from build_lock import build_lock
 from hardening import check_hardened
 from library import BUILD, ExampleMember, is_sanitized, run_rpc
 
@@ -32,7 +33,8 @@ def root(tmp_path_factory):
     if is_sanitized(SHARED):
         pytest.skip("a library under sanitizers is for programs under sanitizers only")
     directory = tmp_path_factory.mktemp("root")
-    run(MESON, "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", directory)
+    with build_lock():
+        run(MESON, "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", directory)
     return directory
 
 

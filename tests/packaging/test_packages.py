@@ -17,6 +17,7 @@ import sys
 import pytest
 
 from agents import wait_until
+from build_lock import build_lock
 from debian_packages import package, packages
 from namespace import can_switch_user
 from page_links import broken_links, links
@@ -125,8 +126,9 @@ def installed(tmp_path_factory):
     if not os.path.exists(os.path.join(ROOT, "build", "serf")):
         pytest.skip("build/serf is not there: make")
     directory = tmp_path_factory.mktemp("install")
-    subprocess.run(["make", "-C", ROOT, "--no-print-directory", "install", f"DESTDIR={directory}"],
-                   capture_output=True, check=True)
+    with build_lock():
+        subprocess.run(["make", "-C", ROOT, "--no-print-directory", "install", f"DESTDIR={directory}"],
+                       capture_output=True, check=True)
     return directory
 
 
