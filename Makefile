@@ -139,7 +139,7 @@ test-asan: ## the unit tests and real agents under the address, undefined behavi
 	@tools/unpack-serf
 	@$(PYTHON) tools/run-tests sanitizers
 
-test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; about four hours
+test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; over four hours
 	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
 	@tools/unpack-serf
 	@tools/unpack-haproxy
