@@ -260,6 +260,28 @@ TEST(refutation_needs_no_stream)
     network_free(network);
 }
 
+TEST(direct_refutation_passes_an_mtu_black_hole)
+{
+    form_cluster_with(5, 0, PACKABLE);
+    /* The reporter misses the gossip, so only the answer to its own report can clear the member. */
+    for (uint32_t i = 1; i < network->host_count; i++)
+        network->links[i][0].packets_lost = true;
+    deliver_report(0, MESSAGE_SUSPECT, "n1", 10);
+    network_run(network, MS(300));
+    struct member_view member;
+    assert_true(serf_find_member(network->hosts[0].serf, span_text("n1"), &member));
+    assert_true(member.is_suspect);
+
+    network->links[1][0] = (struct link_rule){.packet_size_max = PACKABLE};
+    const struct suspect_message report = {10, span_text("n1"), span_text("n0")};
+    BUFFER(datagram, 256);
+    message_write(&datagram, MESSAGE_SUSPECT, &suspect_structure, &report);
+    host_deliver_from(network, &network->hosts[1], "10.0.0.1", buffer_span(&datagram));
+    network_run(network, MS(2));
+    assert_all_see(1, 'a', LARGE);
+    network_free(network);
+}
+
 TEST(changes_and_refutations_reach_more_serf_agents_than_there_are_pushes_at_once)
 {
     form_cluster(2, 20);
