@@ -856,6 +856,21 @@ static struct scripted queue_turn(uint64_t id, uint64_t owner, enum health_state
     return run;
 }
 
+/* A catch-up relies on this to stop, instead of running the same script again and again. */
+TEST(a_marked_release_without_a_version_is_erased_even_if_its_agent_is_too_old_to_say_so)
+{
+    for (int has_version = 0; has_version < 2; has_version++) {
+        SCOPED(scripted_fini) struct scripted run = {.rollout.options.id = 1};
+        const struct turn_report report = {.agent = 1,
+                                           .stamp = 3,
+                                           .version = span_text(has_version ? "v1" : ""),
+                                           .complete_version = span_text("v1")};
+        set_state(&run, HEALTH_PASSING);
+        rollout_reported(&run.rollout, span_text("a"), 1, &report);
+        assert_int_equal(run.rollout.instances[0]->report.erased, !has_version);
+    }
+}
+
 TEST(only_an_unrestricted_deploy_sends_the_last_mark_that_any_instance_has_reported)
 {
     for (int is_restricted = 0; is_restricted < 2; is_restricted++) {
