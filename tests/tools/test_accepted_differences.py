@@ -94,19 +94,28 @@ def test_every_released_file_that_is_named_exists():
     assert [pattern for pattern in patterns if not fnmatch.filter(listed, pattern)] == []
 
 
-@pytest.fixture(scope="module")
-def released_jobs(tmp_path_factory):
+def jobs_in(root, *only):
     """Returns the jobs of the release check and their tree, which is unpacked outside this checkout."""
-    root, commit = tmp_path_factory.mktemp("root"), released.accepted()[0]
+    commit = released.accepted()[0]
     for name in ("docs", "kubernetes", "meson.build", "packaging"):
         (root / name).symlink_to(REPOSITORY / name)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(released, "ROOT", str(root))
         patch.setattr(released, "ALL", False)
-        jobs = list(released.jobs())
+        jobs = list(released.jobs(only))
     if len(jobs) == 1:
         pytest.skip("this clone does not have the last release")
     return jobs, root / f"build/released-{commit[:7]}"
+
+
+@pytest.fixture(scope="module")
+def released_jobs(tmp_path_factory):
+    return jobs_in(tmp_path_factory.mktemp("root"))
+
+
+def test_a_selection_that_names_no_released_test_is_an_error(tmp_path):
+    with pytest.raises(SystemExit, match="names no test of the last release"):
+        jobs_in(tmp_path, "tests/agent/test_dns.py tests/agent/test_log.py")
 
 
 def test_the_release_check_gives_the_current_package_to_every_released_test_that_installs_one(released_jobs):

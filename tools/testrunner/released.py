@@ -204,6 +204,8 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     files += [suites.Selection(path, tree=manifests_tree, origin="of the last release, on the current manifests")
               for path in paths if matches(path, OF_THE_MANIFESTS)]
     found = [job for file in files for job in jobs_of_file(file, only, dict(differences))]
+    if only and not found:
+        sys.exit(f"tools/run-tests: '{' '.join(only)}' names no test of the last release; give one PATH or PATH::TEST")
     for name, what, needs, after in ((EARLIER_PACKAGES, "packages", ("dh",), ()),
                                      (EARLIER_PROGRAM, "program", (), (EARLIER_PACKAGES,))):
         if any(name in job.after for job in found):
