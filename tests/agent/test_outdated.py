@@ -4,6 +4,7 @@ import collections
 import contextlib
 import json
 import random
+import shlex
 import shutil
 
 import pytest
@@ -132,12 +133,25 @@ def test_an_instance_stays_out_through_its_turn_and_a_failed_script_leaves_it_ou
     b.wait_paused()
     fleet.wait(healthy="a")
     b.clear("pause")
-    assert "roll back" not in command.communicate(timeout=TIMEOUT_S)[0] and command.returncode == 1
+    said = command.communicate(timeout=TIMEOUT_S)[0]
+    assert "roll back" not in said and "go around" not in said and command.returncode == 1
     fleet.wait(healthy="a", outdated="b")
     assert not b.agent.log_lines('"current release" of service web is passing')
     b.clear("fail")
     fleet.deploy("v3")
     fleet.wait(healthy="ab")
+
+
+def test_an_outdated_instance_that_stops_a_deploy_is_named_with_a_way_around_it(fleet):
+    a, b, c = fleet.start("abc")
+    fleet.miss(b)
+    fleet.wait(healthy="ac", outdated="b")
+    b.set("fail")
+    done = fleet.deploy("v3", status=1)
+    advice = (done.stdout + done.stderr).partition("b was already outdated before its turn")[2]
+    assert "go around it with" in advice and a.releases()[-1] == c.releases()[-1] == "v2", done
+    fleet.deploy("v3", *shlex.split(advice.partition("go around it with")[2])[:2])
+    assert [machine.releases()[-1] for machine in (a, b, c)] == ["v3", "v1", "v3"]
 
 
 def test_an_instance_in_maintenance_misses_the_deploy_and_is_skipped_until_that_ends(fleet):

@@ -211,9 +211,9 @@ static void append_way_around(struct buffer *out, const struct rollout *rollout,
                               const char *service)
 {
     buffer_printf(out,
-                  "; %s was already failing before its turn, so if no release is to blame, put it "
+                  "; %s was already %s before its turn, so if no release is to blame, put it "
                   "into maintenance or go around it with -tag ",
-                  name);
+                  name, instance->was_outdated ? "outdated" : "failing");
     if (instance->before.machine_is_failing)
         buffer_append_text(out, "'" HEALTH_TAG "=^(passing)?$'");
     else if (rollout->options.is_deploy)
@@ -234,7 +234,9 @@ static void append_line(struct buffer *out, const struct rollout *rollout,
         buffer_append_readable(out, span_text(subject->reason));
         buffer_append_text(out, ")");
     }
-    if (subject->failure && status != ROLLOUT_NO_HANDLER && !subject->was_outdated &&
+    /* A catch-up is meant for the outdated instances, so going around one would defeat it. */
+    bool is_being_caught_up = subject->was_outdated && rollout->options.inherited_stamp;
+    if (subject->failure && status != ROLLOUT_NO_HANDLER && !is_being_caught_up &&
         subject->before.state == HEALTH_FAILING && subject->phase != TURN_VERIFIED &&
         batch_count_healthy(rollout, subject) > 0)
         append_way_around(out, rollout, subject, buffer_text(&name), service);
