@@ -385,7 +385,7 @@ static void announce(struct search *search, struct state state, size_t i)
     save(machine, &release);
     if (poll.complete && state.last_complete != state.deploys) {
         state.last_complete = state.deploys;
-        state.complete |= 1U << state.deploys;
+        state.complete = (state.complete | 1U << state.deploys) & ((2U << DEPLOYS) - 1);
         for (size_t j = 0; j < MACHINES; j++)
             state.machines[j].knows = false;
     }
