@@ -78,9 +78,10 @@ static bool add_fields(struct member_index *index, const struct member_list *lis
         }
     if (index->values.failed)
         return false;
-    for (size_t i = 0, offset = 0; i < index->entry_count; i++) {
-        index->entries[i].value.data = index->values.data + offset;
-        offset += index->entries[i].value.size;
+    struct span rest = buffer_span(&index->values);
+    for (size_t i = 0; i < index->entry_count; i++) {
+        index->entries[i].value.data = rest.data;
+        rest = span_from(rest, index->entries[i].value.size);
     }
     return true;
 }
@@ -282,7 +283,7 @@ static size_t next_matching(const struct member_index *index,
     /* "tag.KEY=" selects the members without the tag, but the entries list those that have it. */
     bool asks_for_missing_tag = condition->field == FIELD_TAG && condition->value.size == 0;
     if (condition->negated != asks_for_missing_tag)
-        return next_unlisted(&index->entries[first], end - first, from);
+        return first < end ? next_unlisted(&index->entries[first], end - first, from) : from;
     return first < end ? index->entries[first].member : index->member_count;
 }
 
