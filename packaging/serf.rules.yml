@@ -121,7 +121,8 @@ groups:
         annotations:
           summary: New members of {{ $labels.job }} would start with the wrong keys, and could not join.
           description: >-
-            Before any member restarts, write the keys from `serf keys -list` to keyring_source or its Secret.
+            If a member is cut off because it missed a rotation, restart it. Otherwise write the keys from
+            `serf keys -list` to keyring_source or its Secret, before any member restarts.
             If a tool manages the Secret, change it at its source. `serf status -all` has the details.
       # Every kind of finding, except those of planned work and those that have an alert of their own.
       # In a rollout, one instance after another fails its checks while it starts. The wait for these findings therefore

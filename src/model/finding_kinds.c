@@ -159,9 +159,9 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "new key in their Secret, and a restart. If that address belongs to another cluster, "
         "remove it from `retry_join`."},
     [FINDING_STALE_KEYRING_SOURCE] = {.name = "stale-keyring-source", .fix =
-        "Before any member restarts, write the keys from `serf keys -list` to that file or its "
-        "Secret. If a tool manages the Secret, change it at its source. If only this member "
-        "missed a rotation, restart it.",
+        "If this member is cut off because it missed a rotation, restart it. Otherwise write the "
+        "keys from `serf keys -list` to that file or its Secret, before any member restarts. If "
+        "a tool manages the Secret, change it at its source.",
         .properties = FINDING_NEEDS_DESCRIPTORS},
 };
 /* clang-format on */
