@@ -20,6 +20,7 @@ static void answer(struct dns_zone *zone, const struct dns_request *request)
         return;
     struct dns_reader header =
         assert_is_dns_response(buffer_span(&response), size_max[request->path]);
+    assert(request->message.size >= DNS_HEADER_SIZE);
     assert(header.id == read_u16(request->message.data));
 }
 
