@@ -17,7 +17,7 @@ from setup_steps import form_cluster
 from steady_requests import HttpClient, SteadyRequests
 from walkthrough import ADDRESSES, Site, passage
 
-pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded_in_test_all, pytest.mark.slow]
 
 PAGE = "public-site.md"
 SITES = {"portal.example": "customer-portal", "staging.portal.example": "customer-portal-staging",

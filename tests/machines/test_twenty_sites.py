@@ -18,7 +18,7 @@ from setup_steps import form_cluster, set_up
 from steady_requests import HttpClient, SteadyRequests
 from walkthrough import ADDRESSES, Site
 
-pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded_in_test_all, pytest.mark.slow, pytest.mark.alone]
 
 APPLICATION = """
 import http.server, socket, sys

@@ -141,6 +141,15 @@ def test_shards_run_each_test_exactly_once(tree):
     assert done.stdout.endswith("\n7 passed, 0 failed, 0 skipped\n")
 
 
+def test_a_file_that_needs_the_cpus_runs_with_no_other_beside_it(tree):
+    test = ("def test_a():\n    for step in 'begins', 'ends':\n"
+            "        print(__name__, step, file=open('order', 'a'), flush=True)\n        time.sleep(0.5)\n")
+    for name, marks in (("a", "pytest.mark.alone"), ("b", "[]"), ("c", "pytest.mark.alone"), ("d", "[]")):
+        write(tree, f"test_{name}.py", f"import pytest, time\n\npytestmark = {marks}\n\n{test}")
+    assert run(tree, "suites").returncode == 0
+    assert (tree / "order").read_text().splitlines()[4:] == ["test_a begins", "test_a ends", "test_c begins", "test_c ends"]
+
+
 def test_the_remaining_time_shrinks_while_a_long_job_runs(monkeypatch):
     monkeypatch.setattr(schedule, "known_durations", lambda: {"long": 599})
     jobs = schedule.Schedule([schedule.Job("long", Tally, cpu_bound=True)], set())

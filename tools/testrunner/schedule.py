@@ -34,6 +34,7 @@ class Job:
     name: str
     run: Callable[[], Tally]
     cpu_bound: bool = False
+    alone: bool = False          # runs at the end of its round, with no other job beside it
     after: tuple[str, ...] = ()  # jobs that must finish first; those that are not in this schedule count as finished
     parts: int = 1               # the number of shards of its test file
     guess_s: float = DEFAULT_S   # for all shards together, if no duration is recorded
@@ -113,14 +114,18 @@ class Schedule:
             raise
         return self.total
 
+    def _can_start(self, job: Job) -> bool:
+        if job.alone and (len(self.started) > len(self.took) or not all(other.alone for other in self.jobs)):
+            return False
+        return all(name in self.took or name not in self.seconds for name in job.after)
+
     def _next(self, cpu_bound: bool) -> Job | None:
         """Waits until a job of this pool can start. Returns None if none is left."""
         with self.changed:
             while not self.interrupted and any(job.cpu_bound == cpu_bound for job in self.jobs):
                 if cpu_bound or self.running <= CPUS or stalls.worst_since(time.monotonic() - RECENT_S) < LATE_S:
                     for job in self.jobs:
-                        if job.cpu_bound == cpu_bound and all(name in self.took or name not in self.seconds
-                                                              for name in job.after):
+                        if job.cpu_bound == cpu_bound and self._can_start(job):
                             self.jobs.remove(job)
                             self.running += not cpu_bound
                             self.started[job.name] = time.monotonic()
