@@ -116,13 +116,15 @@ class KubernetesCluster:
         with open(f"/proc/{self._hosts[node].pid}/ns/net", "rb") as namespace:
             kernel.enter(namespace.fileno(), kernel.CLONE_NEWNET)
 
+    def tasks_on(self, node):
+        """Returns {container ID: PID}, as the node numbers its processes."""
+        return dict(line.split()[:2] for line in self.run_on(node, "ctr", "--namespace=k8s.io", "tasks", "list").splitlines()[1:])
+
     def open_network_of_pod(self, pod):
         """Returns an open file of the network namespace of a running pod, which is given as kubectl prints it."""
         node = pod["spec"]["nodeName"]
         container = pod["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
-        tasks = [line.split() for line in self.run_on(node, "ctr", "--namespace=k8s.io", "tasks", "list").splitlines()]
-        pid = next(task[1] for task in tasks if task[0] == container)  # as the node numbers its processes
-        return open(f"/proc/{self._hosts[node].pid}/root/proc/{pid}/ns/net", "rb")
+        return open(f"/proc/{self._hosts[node].pid}/root/proc/{self.tasks_on(node)[container]}/ns/net", "rb")
 
     def load(self, archive):
         """Imports an image archive on every node, under the name that it has in the archive."""

@@ -84,5 +84,6 @@ class Namespace:
         container = container.removeprefix("containerd://")
         shown = self.cluster.run_on(node, "ctr", "--namespace=k8s.io", "containers", "info", container)
         sandbox = json.loads(shown)["Spec"]["annotations"]["io.kubernetes.cri.sandbox-id"]
-        for task in (container, sandbox):
-            self.cluster.run_on(node, "ctr", "--namespace=k8s.io", "tasks", "kill", "--signal=KILL", task)
+        # One call kills both. In between, the kubelet could restart the agent, and would then stop it gracefully.
+        pids = self.cluster.tasks_on(node)
+        self.cluster.run_on(node, "sh", "-c", f"kill -KILL {pids[container]} {pids[sandbox]}")
