@@ -92,11 +92,14 @@ def haproxy_is_reloaded(site):
 def cserf_is_upgraded_on_the_proxy(site):
     """The agent and the renderer both restart, and neither remembers the instances."""
     site.agent.interrupt()
-    site.agent = site.start_again(site.agent)
-    for proxy in site.proxies.values():
-        proxy.restart_renderer()
-    site.wait_log("knows no instance")
-    settle(site, site.machines)
+    # The others would join their seed node again within a second, perhaps before a renderer has connected.
+    with firewall("alone", f"ip daddr {site.agent.host} th dport 7946 drop"):
+        site.agent = site.start_again(site.agent)
+        for proxy in site.proxies.values():
+            proxy.restart_renderer()
+        site.wait_log("knows no instance")
+        settle(site, site.machines)
+        assert list(site.agent.members()) == [site.agent.name]
     site.agent.join(site.agents[0])
     site.wait_listed(site.machines)
     settle(site, site.machines)
