@@ -45,12 +45,19 @@ def _bring_loopback_up():
         fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sh14x", b"lo", flags | IFF_UP))
 
 
+def enter_private_mounts():
+    """From now on, only this process and its children see what it mounts."""
+    _unshare(CLONE_NEWNS)
+    if _libc.mount(None, b"/", None, ctypes.c_ulong(MS_REC | MS_PRIVATE), None) != 0:
+        code = ctypes.get_errno()
+        raise OSError(code, os.strerror(code), "/")
+
+
 def _hide_installed_agent():
     """A command without an address falls back on the socket of the machine's own agent, which no test may reach."""
     for directory in filter(os.path.isdir, INSTALLED_DIRECTORIES):
-        _unshare(CLONE_NEWNS)
-        if (_libc.mount(None, b"/", None, ctypes.c_ulong(MS_REC | MS_PRIVATE), None) != 0 or
-                _libc.mount(b"tmpfs", directory.encode(), b"tmpfs", ctypes.c_ulong(0), None) != 0):
+        enter_private_mounts()
+        if _libc.mount(b"tmpfs", directory.encode(), b"tmpfs", ctypes.c_ulong(0), None) != 0:
             code = ctypes.get_errno()
             raise OSError(code, os.strerror(code), directory)
 
