@@ -15,11 +15,14 @@ enum error_code {
     ERROR_HOST_IS_ASTERISK, /* the host "*", which other programs take for 0.0.0.0 */
     ERROR_DNS_FAILED,       /* the name servers failed or timed out */
 
-    /* Binding TCP and UDP sockets. Unix sockets set no code: their messages include the fix. */
+    /* Binding TCP and UDP sockets. The messages about Unix sockets include the fix instead. */
     ERROR_ADDRESS_IN_USE,
     ERROR_ADDRESS_NOT_LOCAL,
     ERROR_PRIVILEGED_PORT,
     ERROR_LISTEN_FAILED, /* for any other reason */
+
+    /* Writing a file, or creating a Unix socket. */
+    ERROR_NO_SPACE, /* the disk is full, or the user's quota is used up */
 
     /* Starting a member. */
     ERROR_NO_PRIVATE_ADDRESS,

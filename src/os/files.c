@@ -486,6 +486,12 @@ static bool has_contents(const struct target *target, struct span contents)
     return same;
 }
 
+bool file_is_absent(const char *path)
+{
+    return access(path, F_OK) != 0 &&
+           (errno == ENOENT || errno == ENOTDIR || errno == ENAMETOOLONG);
+}
+
 bool is_directory(const char *path)
 {
     struct stat status;
@@ -519,6 +525,8 @@ static bool write_path(const char *path, struct span contents, mode_t mode, bool
         errno = ENOMEM;
     bool done = target && find_target(target, path, mode) &&
                 (write_target(target, contents) || has_contents(target, contents));
+    if (!done && is_lack_of_space(errno))
+        error->code = ERROR_NO_SPACE;
     if (!done)
         buffer_printf(error, "%s %s: %s", target ? target->operation : "write", path,
                       system_error_text(errno));

@@ -21,7 +21,8 @@ bool file_read(const char *path, struct buffer *out, struct buffer *error);
  *
  * A new file gets exactly `mode`, regardless of the umask. An existing file keeps its owner and
  * mode, with one exception: if `mode` gives others no access and the existing mode does, the file
- * gets `mode`. Returns false and appends the reason to `error` on failure. */
+ * gets `mode`. Returns false and appends the reason to `error` on failure, which has the code
+ * ERROR_NO_SPACE if the disk is full. */
 bool file_write(const char *path, struct span contents, mode_t mode, struct buffer *error);
 
 /* Like file_write, but an existing file keeps its inode, so that a bind mount of it in a container
@@ -40,6 +41,10 @@ bool file_fill(int descriptor, const char *path, struct span contents, mode_t mo
 
 /* Writes all bytes to a blocking descriptor. Returns false and sets errno on failure. */
 bool descriptor_write(int descriptor, struct span bytes);
+
+/* Returns true only if the path is known not to exist. After any other error, such as EIO, it
+ * returns false and sets errno: the caller should try to read the file, and report that failure. */
+bool file_is_absent(const char *path);
 
 /* Follows symbolic links. Returns false if the path does not exist. */
 bool is_directory(const char *path);

@@ -18,6 +18,11 @@ const char *system_error_text(int error_number)
     return text;
 }
 
+bool is_lack_of_space(int error_number)
+{
+    return error_number == ENOSPC || error_number == EDQUOT;
+}
+
 static void append_reason(struct buffer *error, const char *step, int error_number)
 {
     if (error_number == ETIME)

@@ -10,6 +10,9 @@
  * the next call on this thread. */
 const char *system_error_text(int error_number);
 
+/* Returns whether an errno means that the disk is full, or that the user's quota is used up. */
+bool is_lack_of_space(int error_number);
+
 /* Each of these appends a message to `error`:
  *
  *   listen_error_text  "listen tcp 127.0.0.1:7373: bind: address already in use"
