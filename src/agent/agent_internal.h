@@ -64,7 +64,6 @@ struct agent {
     struct script_drains script_drains;
     struct maintenance maintenance;
     struct deployed_versions versions;
-    struct local_releases releases;
     struct local_turns turns;
 
     /* The consumers of its events and state. */

@@ -39,7 +39,7 @@ static struct member_addresses current_addresses(void *context)
 static enum release_state release_state(void *context, const char *service)
 {
     const struct agent *agent = context;
-    return local_releases_state(&agent->releases, span_text(service));
+    return participant_release_state(&agent->turns.participant, loop_now(), span_text(service));
 }
 
 static bool has_usable_list(void *context)
@@ -80,12 +80,6 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
     return checks;
 }
 
-static bool is_installing(void *context, struct span service)
-{
-    const struct agent *agent = context;
-    return local_turns_is_installing(&agent->turns, service);
-}
-
 static enum event_interest interest_of_clients(void *context, const struct event_key *key)
 {
     const struct agent *agent = context;
@@ -103,15 +97,18 @@ static void publish_turn(void *context, const struct effect *query)
 static void connect_turns(struct agent *agent)
 {
     agent->turns = (struct local_turns){.loop = agent->loop,
+                                        .log = agent->log,
                                         .settings = &agent->config,
                                         .node = &agent->node,
                                         .handlers = &agent->handlers,
                                         .checks = &agent->checks,
                                         .maintenance = &agent->maintenance,
                                         .listener_audit = &agent->listener_audit,
-                                        .releases = &agent->releases,
+                                        .tags = &agent->tags,
+                                        .versions = &agent->versions,
                                         .diagnosis = &agent->diagnosis,
                                         .context = agent,
+                                        .has_usable_list = has_usable_list,
                                         .interest_of_clients = interest_of_clients,
                                         .publish = publish_turn};
 }
@@ -127,18 +124,10 @@ bool agent_load_services(struct agent *agent, struct buffer *error)
                                                 .checks = &agent->checks,
                                                 .context = agent,
                                                 .addresses = current_addresses};
-    const struct local_releases_config releases = {.loop = agent->loop,
-                                                   .log = agent->log,
-                                                   .tags = &agent->tags,
-                                                   .versions = &agent->versions,
-                                                   .checks = &agent->checks,
-                                                   .context = agent,
-                                                   .has_usable_list = has_usable_list,
-                                                   .is_installing = is_installing};
     connect_turns(agent);
     if (!listener_audit_init(&agent->listener_audit, &audit) ||
-        !local_releases_init(&agent->releases, &releases) ||
-        !deployed_versions_init(&agent->versions, agent->loop, agent->log, &agent->config))
+        !deployed_versions_init(&agent->versions, agent->loop, agent->log, &agent->config) ||
+        !local_turns_init(&agent->turns))
         return buffer_refuse(error, "out of memory");
     agent->checks = agent_new_checks(agent, &agent->config, error);
     agent->tags.checks = agent->checks;
@@ -245,7 +234,7 @@ static void write_check(const struct check_status *check, struct json_writer *js
 static struct check_status status_for_handlers(struct agent *agent, struct check_status check)
 {
     if (check.service && strcmp(check.name, CURRENT_RELEASE_CHECK) == 0 &&
-        local_turns_is_installing(&agent->turns, span_text(check.service)))
+        participant_is_installing(&agent->turns.participant, span_text(check.service)))
         check.passing = check.has_result = true;
     return check;
 }
