@@ -3,6 +3,7 @@
 
 #include "release_version.h"
 #include "rpc_message.h"
+#include "script_drain_rule.h"
 #include "service_tags.h"
 #include "words.h"
 
@@ -33,9 +34,19 @@ static bool script_is_running(struct span service)
     return service.size > 0 && access(path, F_OK) == 0;
 }
 
-static bool is_drain(const struct maintenance_entry *entry)
+static enum drain_entry entry_of(const struct script_drains *drains, struct span service)
 {
-    return entry && strcmp(entry->reason, RPC_MAINTENANCE_TERMINATING) == 0;
+    const struct maintenance_entry *entry = maintenance_find(drains->maintenance, service);
+    if (!entry)
+        return DRAIN_ENTRY_NONE;
+    return strcmp(entry->reason, RPC_MAINTENANCE_TERMINATING) == 0 ? DRAIN_ENTRY_TEMPORARY
+                                                                   : DRAIN_ENTRY_OF_OPERATOR;
+}
+
+static enum drain_step next_step(const struct script_drains *drains, enum drain_event event,
+                                 struct span service)
+{
+    return script_drain_step(event, entry_of(drains, service), script_is_running(service));
 }
 
 static void adopt(struct script_drains *drains, struct span service)
@@ -50,10 +61,9 @@ static void adopt(struct script_drains *drains, struct span service)
 void script_drains_end_maintenance(struct script_drains *drains, struct span service,
                                    node_done *done, void *context)
 {
-    const struct maintenance_entry *entry = maintenance_find(drains->maintenance, service);
     const struct unit_name name = unit_name_of(service);
-    bool must_stay_drained = entry && script_is_running(service);
-    if (must_stay_drained && is_drain(entry)) {
+    enum drain_step step = next_step(drains, DRAIN_END_REQUESTED, service);
+    if (step == DRAIN_ADOPT) {
         adopt(drains, service);
         done(context, false, 0,
              span_text("the release script is still running, and the service stays drained until "
@@ -61,12 +71,12 @@ void script_drains_end_maintenance(struct script_drains *drains, struct span ser
         return;
     }
     text_map_remove(&drains->adopted, span_text(name.text));
-    if (entry && !must_stay_drained) {
+    if (step == DRAIN_END) {
         maintenance_endings_begin(drains->endings, service, done, context);
         return;
     }
     maintenance_set(drains->maintenance, service, false, SPAN_EMPTY, done, context);
-    if (must_stay_drained) {
+    if (step == DRAIN_REPLACE) {
         const struct maintenance_config *config = &drains->maintenance->config;
         adopt(drains, span_text(name.text));
         config->publish(config->context, NULL, NULL);
@@ -84,11 +94,12 @@ static void end_finished_drains(void *context)
     for (size_t i = drains->adopted.count; i-- > 0;) {
         const struct unit_name name = unit_name_of(span_text(drains->adopted.pairs[i].key));
         struct span service = span_text(name.text);
-        if (script_is_running(service))
+        enum drain_step step = next_step(drains, DRAIN_POLLED, service);
+        if (step == DRAIN_WAIT)
             loop_timer_set(&drains->timer, loop_now() + POLL_INTERVAL_NS);
-        else if (is_drain(maintenance_find(drains->maintenance, service)))
+        else if (step == DRAIN_END)
             script_drains_end_maintenance(drains, service, ignore_result, NULL);
-        else /* An operator's maintenance has replaced it. */
+        else
             text_map_remove(&drains->adopted, service);
     }
 }
@@ -101,7 +112,8 @@ bool script_drains_init(struct script_drains *drains, struct loop *loop,
     if (!loop_timer_init(&drains->timer, loop, end_finished_drains, drains))
         return false;
     for (size_t i = 0; i < catalog->service_count; i++)
-        if (script_is_running(span_text(catalog->services[i].name)))
+        if (next_step(drains, DRAIN_AGENT_STARTS, span_text(catalog->services[i].name)) ==
+            DRAIN_ADOPT)
             adopt(drains, span_text(catalog->services[i].name));
     return true;
 }
