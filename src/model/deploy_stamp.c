@@ -117,13 +117,15 @@ struct stamp_tag stamp_tag_parse(struct span value)
     if (!parse_stamp(take_field(&value, ":"), &tag.stamp))
         return (struct stamp_tag){0};
     while (value.size > 0) {
-        struct span digits, field = take_field(&value, ":");
+        struct span digits, version, field = take_field(&value, ":");
         uint64_t kept;
         tag.complete |= span_equal_text(field, "complete");
         tag.outdated |= span_equal_text(field, "outdated");
         if (span_cut_start(field, "kept=", &digits) && parse_stamp(digits, &kept) &&
             kept < tag.stamp)
             tag.kept = kept;
+        if (span_cut_start(field, "mark=", &version) && release_version_is_valid(version))
+            tag.mark_version = version;
     }
     return tag;
 }
@@ -133,8 +135,9 @@ const char *stamp_tag_value(const struct stamp_tag *tag, char text[STAMP_TAG_VAL
     char kept[sizeof ":kept=18446744073709551615"] = "";
     if (tag->kept != 0)
         snprintf(kept, sizeof kept, ":kept=%" PRIu64, tag->kept);
-    snprintf(text, STAMP_TAG_VALUE_SIZE, "%" PRIu64 "%s%s%s", tag->stamp,
-             tag->complete ? ":complete" : "", kept, tag->outdated ? ":outdated" : "");
+    snprintf(text, STAMP_TAG_VALUE_SIZE, "%" PRIu64 "%s%s%s%.*s%s", tag->stamp,
+             tag->complete ? ":complete" : "", kept, tag->mark_version.size > 0 ? ":mark=" : "",
+             SPAN_PRINT(tag->mark_version), tag->outdated ? ":outdated" : "");
     return text;
 }
 

@@ -12,6 +12,9 @@
  *     serf:stamp:web=1798714990000:kept=1798714116000   it has the mark of an earlier one
  *     serf:stamp:web=0:outdated               a new instance; it has no tag unless it is outdated
  *
+ * If the tags do not show the version of the mark otherwise, a field such as `mark=v1` adds it. Only
+ * the warning of catch_up_warning.h uses that.
+ *
  * Readers ignore further fields. Nothing here allocates or reads a clock. */
 #ifndef MODEL_DEPLOY_STAMP_H
 #define MODEL_DEPLOY_STAMP_H
@@ -25,7 +28,9 @@
 /* Stamps are Unix times in milliseconds. No clock gets near this limit. */
 #define DEPLOY_STAMP_MAX UINT64_C(999999999999999)
 enum {
-    STAMP_TAG_VALUE_SIZE = sizeof "18446744073709551615:complete:kept=18446744073709551615:outdated"
+    STAMP_TAG_VALUE_SIZE =
+        sizeof "18446744073709551615:complete:kept=18446744073709551615:mark=:outdated" +
+        RELEASE_VERSION_SIZE_MAX
 };
 
 /* --- the rules --- */
@@ -105,6 +110,7 @@ struct stamp_tag {
     uint64_t stamp;
     uint64_t kept; /* an earlier mark, or 0 */
     bool complete, outdated;
+    struct span mark_version; /* borrowed; a valid version, or empty */
 };
 
 static inline uint64_t stamp_tag_mark(const struct stamp_tag *tag)

@@ -67,7 +67,7 @@ struct installed_release installed_release_of_report(const struct turn_report *r
 
 /* The result does not say whether the instance is outdated. */
 struct stamp_tag installed_release_to_tag(const struct installed_release *release);
-/* Tags do not have the version of a kept mark, so the result's mark may lack one. */
+/* The result's mark lacks a version if it is a kept one, or if the release is erased. */
 struct installed_release installed_release_of_tags(const struct published_release *published);
 
 /* Returns the fields that follow from the release. The caller sets the others. */

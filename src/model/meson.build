@@ -1,4 +1,5 @@
 model_sources = files(
+  'catch_up_warning.c',
   'deploy_stamp.c',
   'finding_kinds.c',
   'installed_release.c',

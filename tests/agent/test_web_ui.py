@@ -281,6 +281,18 @@ def test_a_service_names_the_instances_that_serve_an_old_release(cluster, start,
                          "bring one back, or deploy again"])
 
 
+def test_a_service_names_the_version_of_a_catch_up_that_no_instance_runs(start):
+    first, _, page = start("-tag=svc:web=80:passing", "-event-handler=query:deploy-web=grep -v v3")
+    first.cli("deploy", "-min-healthy=0", "-settle=0", "web", "v1")
+    deploy = first.background("deploy", "-min-healthy=0", "-settle=10m", "web", "v2")
+    wait_until(lambda: "serf:version:web=v2" in first.cli("members"), "v2 is installed")
+    deploy.terminate()
+    warning = "Warning: a catch-up would install v1, which no healthy instance is known to run; if new machines should get"
+    page.wait_texts("#service-list .mixed", [f"{warning} v2, run: serf deploy -min-healthy=0 web v2"])
+    assert first.run("deploy", "-min-healthy=0", "web", "v3").returncode == 1
+    page.wait_texts("#service-list .version", [f"{warning} another version, run: serf deploy -min-healthy=0 web VERSION"])
+
+
 def test_each_job_is_shown_with_its_runner(cluster, start):
     first, _, page = start()
     page.wait("document.querySelector('#jobs')?.hidden", True)

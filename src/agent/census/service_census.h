@@ -60,6 +60,7 @@ struct service_instance {
     bool outdated;       /* its member is alive, and says that it has missed a deploy */
     bool is_closing;     /* see struct service */
     enum instance_state state;
+    struct span mark_version;    /* see struct stamp_tag */
     bool machine_in_maintenance; /* as opposed to the service alone */
     uint64_t age; /* nanoseconds since its member left, or at most since its maintenance began */
     uint32_t expected; /* for INSTANCE_MISSING: one such entry has the number for its service */

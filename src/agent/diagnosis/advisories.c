@@ -127,6 +127,23 @@ static void write_mixed_versions(struct output *output, const struct service_cen
     end_section(&section);
 }
 
+static void write_catch_up_warnings(struct output *output, const struct service_census *census)
+{
+    struct section section = {.output = output, .key = "catch_up_warnings"};
+    for (size_t i = 0; i < census->service_count && i < SERVICES_REPORTED_MAX; i++) {
+        BUFFER(warning, CATCH_UP_WARNING_SIZE_MAX);
+        if (!version_report_append_warning(&warning, census, &census->services[i]))
+            continue;
+        struct json_writer *json = begin_entry(&section);
+        json_begin_object(json);
+        json_field_string(json, "service", census->services[i].name);
+        json_field_string(json, "detail", buffer_span(&warning));
+        json_end_object(json);
+        end_entry(&section);
+    }
+    end_section(&section);
+}
+
 static bool is_outdated(const struct deployed_release *release)
 {
     return release->outdated;
@@ -163,6 +180,8 @@ size_t advisories_write_json(const struct serf *serf, const struct local_health 
     write_awaiting_restart(&output, local->awaiting_restart);
     write_releases(&output, local, "outdated", is_outdated);
     write_releases(&output, local, "full_tags", lacks_space);
-    write_mixed_versions(&output, census); /* last, because every member can report them */
+    /* These come last, because every member can report them. */
+    write_mixed_versions(&output, census);
+    write_catch_up_warnings(&output, census);
     return output.omitted;
 }

@@ -6,6 +6,8 @@
 #include "plural.h"
 #include "service_tags.h"
 
+#include <stdlib.h>
+
 enum { SUMMARY_SIZE_MAX = 64 * 1024 };
 
 struct version_groups {
@@ -142,12 +144,44 @@ static void write_fallback(const struct service_count *service, struct json_writ
     json_field_string(json, "fallback_detail", buffer_span(&detail));
 }
 
+static enum health_state health_of(const struct service_instance *instance)
+{
+    if (instance->state == INSTANCE_HEALTHY)
+        return HEALTH_PASSING;
+    if (instance->state == INSTANCE_STANDBY)
+        return HEALTH_STANDBY;
+    return instance->state == INSTANCE_MAINTENANCE ? HEALTH_MAINTENANCE : HEALTH_FAILING;
+}
+
+bool version_report_append_warning(struct buffer *out, const struct service_census *census,
+                                   const struct service_count *service)
+{
+    if (service->last_mark == 0 || service_is_being_deployed(census, service->name))
+        return false;
+    struct observed_instance *observed = calloc(service->instance_count, sizeof *observed);
+    if (!observed)
+        return false;
+    for (size_t i = 0; i < service->instance_count; i++) {
+        const struct service_instance *instance = &service->instances[i];
+        observed[i].release = observed_release(instance->stamp, instance->version, instance->mark,
+                                               instance->mark_version);
+        observed[i].state = health_of(instance);
+        observed[i].alive = service_instance_is_live(instance);
+    }
+    bool is_due = catch_up_warning_append(out, service->name, observed, service->instance_count);
+    free(observed);
+    return is_due;
+}
+
 void version_report_write(const struct service_census *census, const struct service_count *service,
                           struct json_writer *json)
 {
     const struct version_groups groups = group_instances(service);
     BUFFER(summary, SUMMARY_SIZE_MAX);
     BUFFER(full, SUMMARY_SIZE_MAX);
+    BUFFER(warning, CATCH_UP_WARNING_SIZE_MAX);
+    if (version_report_append_warning(&warning, census, service))
+        json_field_string(json, "catch_up_warning", buffer_span(&warning));
     bool has_outdated = write_outdated(service, json);
     if (!has_outdated && groups.count <= 1 && groups.items[0].version.size == 0 &&
         !service_is_being_deployed(census, service->name))

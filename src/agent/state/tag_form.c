@@ -98,14 +98,19 @@ static bool offer_release_tag(struct tag_form *form, const char *prefix, const c
            offer(form, &form->tags, buffer_span(&key), span_text(value));
 }
 
+/* How much the tag of a stamp says. Each form includes the previous one. */
+enum stamp_form { STAMP_ALONE, STAMP_WITH_KEPT_MARK, STAMP_WITH_MARK_VERSION };
+
 static bool offer_stamp(struct tag_form *form, const struct deployed_release *release,
-                        bool with_kept_mark)
+                        enum stamp_form extent)
 {
     struct stamp_tag tag = installed_release_to_tag(&release->installed);
     char value[STAMP_TAG_VALUE_SIZE];
     tag.outdated = release->outdated;
-    if (!with_kept_mark)
+    if (extent == STAMP_ALONE)
         tag.kept = 0;
+    if (extent == STAMP_WITH_MARK_VERSION)
+        tag.mark_version = span_text(release->installed.mark.version);
     return (tag.stamp == 0 && !tag.outdated) ||
            offer_release_tag(form, STAMP_TAG_PREFIX, release->service,
                              stamp_tag_value(&tag, value));
@@ -121,16 +126,31 @@ static void offer_releases(struct tag_form *form, struct deployed_versions *vers
             *version && !offer_release_tag(form, VERSION_TAG_PREFIX, release->service, version);
     }
     for (size_t i = 0; i < versions->count; i++)
-        versions->releases[i].stamp_lacks_space = !offer_stamp(form, &versions->releases[i], false);
+        versions->releases[i].stamp_lacks_space =
+            !offer_stamp(form, &versions->releases[i], STAMP_ALONE);
     for (size_t i = 0; i < versions->count; i++) {
         struct deployed_release *release = &versions->releases[i];
         if (!release->stamp_lacks_space &&
             installed_release_to_tag(&release->installed).kept != 0 &&
-            !offer_stamp(form, release, true)) {
+            !offer_stamp(form, release, STAMP_WITH_KEPT_MARK)) {
             release->stamp_lacks_space = true;
-            offer_stamp(form, release, false);
+            offer_stamp(form, release, STAMP_ALONE);
         }
         release->lacks_space |= release->stamp_lacks_space;
+    }
+}
+
+/* These only make a warning more precise, so they get the space that nothing else needs. */
+static void offer_mark_versions(struct tag_form *form, const struct deployed_versions *versions)
+{
+    for (size_t i = 0; i < versions->count; i++) {
+        const struct deployed_release *release = &versions->releases[i];
+        const struct installed_release *installed = &release->installed;
+        bool is_evident = installed_release_is_complete(installed);
+        if (installed->mark.stamp == 0 || is_evident || release->lacks_space)
+            continue;
+        if (!offer_stamp(form, release, STAMP_WITH_MARK_VERSION))
+            offer_stamp(form, release, STAMP_WITH_KEPT_MARK);
     }
 }
 
@@ -144,6 +164,7 @@ bool tag_form_fill(struct tag_form *form, const struct tag_sources *sources)
         return false;
     offer_releases(form, sources->versions);
     offer_held(form, sources, HELD_BY_DEPLOY);
+    offer_mark_versions(form, sources->versions);
     return true;
 }
 

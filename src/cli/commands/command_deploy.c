@@ -235,10 +235,13 @@ static bool roll(struct deploy *deploy, struct span filters, struct rollout *rol
     if (is_restricted(deploy))
         rollout_warn_about_lost_mark(rollout, deploy->service);
     if (!has_succeeded) {
+        rollout_warn_about_catch_ups(rollout, deploy->service, query.payload);
         print_rollback(deploy, rollout);
         return false;
     }
-    deploy_conclude(&rolling, rollout, client);
+    bool is_complete = deploy_conclude(&rolling, rollout, client);
+    if (!is_complete)
+        rollout_warn_about_catch_ups(rollout, deploy->service, query.payload);
     return true;
 }
 

@@ -104,17 +104,17 @@ static void drop_kept_marks(const struct rolling_query *rolling, const struct ro
                buffer_text(&error));
 }
 
-void deploy_conclude(const struct rolling_query *rolling, const struct rollout *rollout,
+bool deploy_conclude(const struct rolling_query *rolling, const struct rollout *rollout,
                      struct rpc_client *client)
 {
     const struct deploy_reach reach = reach_of(rollout);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (reach.restricted)
-        return;
+        return false;
     if (!deploy_is_complete(&reach)) {
         warn_about_reach(&reach);
         drop_kept_marks(rolling, rollout, client);
-        return;
+        return false;
     }
     if (!announce(rolling, rollout, true, client, &error))
         advise("warning: this deploy may not be marked as complete on every instance: %s",
@@ -122,4 +122,5 @@ void deploy_conclude(const struct rolling_query *rolling, const struct rollout *
     else if (has_skipped(rollout))
         advise("once the skipped instances are back, run: serf deploy -catch-up %s",
                rolling->service);
+    return true;
 }

@@ -89,6 +89,7 @@ static bool read_list(struct driver *driver)
                                      .stamp = release.tag.stamp,
                                      .mark = stamp_tag_mark(&release.tag)};
         release_version_copy(view.version, release.version);
+        release_version_copy(view.mark_version, release.tag.mark_version);
         if (!rollout_list(driver->rollout, member->name, view))
             return buffer_refuse(driver->error, "out of memory");
     }

@@ -98,7 +98,8 @@ struct instance_view {
     bool selected, unreachable;
     bool machine_is_failing; /* by its `health` tag, whatever the tag of the service says */
     uint64_t stamp, mark;
-    char version[RELEASE_VERSION_SIZE_MAX + 1]; /* empty if it is unknown */
+    char version[RELEASE_VERSION_SIZE_MAX + 1];      /* empty if it is unknown */
+    char mark_version[RELEASE_VERSION_SIZE_MAX + 1]; /* see struct stamp_tag */
 };
 
 enum turn_phase {

@@ -210,10 +210,17 @@ static void append_way_around(struct buffer *out, const struct rollout *rollout,
                               const struct rollout_instance *instance, const char *name,
                               const char *service)
 {
-    buffer_printf(out,
-                  "; %s was already %s before its turn, so if no release is to blame, put it "
-                  "into maintenance or go around it with -tag ",
-                  name, instance->was_outdated ? "outdated" : "failing");
+    buffer_printf(out, "; %s was already %s before its turn, so if no release is to blame, ", name,
+                  instance->was_outdated ? "outdated" : "failing");
+    if (rollout->options.is_deploy)
+        buffer_printf(
+            out,
+            "run \"serf maint -enable -service=%s\" there to put it into maintenance, and deploy "
+            "again%s. As a last resort, which leaves new machines with the earlier release, ",
+            service, rollout->options.no_skip ? " without -no-skip" : "");
+    else
+        buffer_append_text(out, "put it into maintenance or ");
+    buffer_append_text(out, "go around it with -tag ");
     if (instance->before.machine_is_failing)
         buffer_append_text(out, "'" HEALTH_TAG "=^(passing)?$'");
     else if (rollout->options.is_deploy)

@@ -32,4 +32,8 @@ void rollout_warn_about_versions(const struct rollout *rollout);
  * live instance that had its mark. */
 void rollout_warn_about_lost_mark(const struct rollout *rollout, const char *service);
 
+/* After a deploy of `version` that is not complete, gives the warning of catch_up_warning.h. */
+void rollout_warn_about_catch_ups(const struct rollout *rollout, const char *service,
+                                  struct span version);
+
 #endif

@@ -144,6 +144,12 @@ static void write_mixed_service(const struct group *group, struct styled_text *t
     styled_printf(text, STYLE_WARNING, "of %s; `serf status` lists them", group->subject);
 }
 
+static void write_catch_up_warning(const struct group *group, struct styled_text *text)
+{
+    styled_printf(text, STYLE_WARNING, "%s: ", group->subject);
+    styled_put(text, STYLE_PLAIN, text_of(json_array_get(group->entries, 0), "detail"));
+}
+
 static void write_outdated_service(const struct group *group, struct styled_text *text)
 {
     styled_printf(text, STYLE_WARNING, "%s on ", group->subject);
@@ -172,6 +178,7 @@ static const struct advisory_kind {
      EXPIRING_CERTIFICATE_FIX},
     {"awaiting_restart", name_of, "Restart needed", write_setting, NULL},
     {"mixed_versions", name_of, "Mixed versions", write_mixed_service, MIXED_VERSIONS_FIX},
+    {"catch_up_warnings", service_of, "New machines", write_catch_up_warning, NULL},
     {"outdated", name_of, "Outdated", write_outdated_service, OUTDATED_FIX},
     {"full_tags", name_of, "Full tags", write_unpublished_service, FULL_TAGS_FIX},
 };

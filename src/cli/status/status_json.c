@@ -158,6 +158,7 @@ void status_write_json(const struct status_report *report, const struct status_c
     write_unless_empty(&json, "mixed_versions", report->mixed_versions);
     write_unless_empty(&json, "outdated", report->outdated);
     write_unless_empty(&json, "full_tags", report->full_tags);
+    write_unless_empty(&json, "catch_up_warnings", report->catch_up_warnings);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

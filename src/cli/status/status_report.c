@@ -72,6 +72,7 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     report->mixed_versions = json_incref(json_object_get(root, "mixed_versions"));
     report->outdated = json_incref(json_object_get(root, "outdated"));
     report->full_tags = json_incref(json_object_get(root, "full_tags"));
+    report->catch_up_warnings = json_incref(json_object_get(root, "catch_up_warnings"));
     json_decref(root);
     return report->findings || buffer_refuse(error, "malformed response");
 }
@@ -117,6 +118,7 @@ void status_report_fini(struct status_report *report)
     json_decref(report->mixed_versions);
     json_decref(report->outdated);
     json_decref(report->full_tags);
+    json_decref(report->catch_up_warnings);
 }
 
 bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error)

@@ -20,7 +20,8 @@ static struct span text_of(const json_t *service, const char *key)
 
 static bool has_versions(const json_t *service)
 {
-    return json_is_string(json_object_get(service, "version_detail"));
+    return json_is_string(json_object_get(service, "version_detail")) ||
+           json_is_string(json_object_get(service, "catch_up_warning"));
 }
 
 static void write_warning(const char *label, struct span detail, size_t column,
@@ -40,15 +41,16 @@ static void write_versions(const json_t *service, size_t column, struct styled_t
     bool is_mixed = json_is_true(json_object_get(service, "mixed_versions"));
     const json_t *deploy;
     size_t i;
-    if (!detail)
-        return;
-    styled_column(text, column);
-    styled_put(text, is_mixed ? STYLE_WARNING : STYLE_PLAIN,
-               span_text(is_mixed ? "mixed versions: " : "version "));
-    styled_put(text, STYLE_PLAIN, span_text(detail));
-    styled_end_line(text);
+    if (detail) {
+        styled_column(text, column);
+        styled_put(text, is_mixed ? STYLE_WARNING : STYLE_PLAIN,
+                   span_text(is_mixed ? "mixed versions: " : "version "));
+        styled_put(text, STYLE_PLAIN, span_text(detail));
+        styled_end_line(text);
+    }
     write_warning("outdated: ", text_of(service, "outdated_detail"), column, text);
     write_warning("serving an old release: ", text_of(service, "fallback_detail"), column, text);
+    write_warning("warning: ", text_of(service, "catch_up_warning"), column, text);
     json_array_foreach (json_object_get(service, "deploys"), i, deploy) {
         styled_column(text, column);
         styled_printf(text, STYLE_PLAIN, "deploying %s, started on %s",

@@ -74,6 +74,8 @@ TEST(a_tag_ignores_unknown_fields_and_means_nothing_without_a_valid_stamp)
                                           {"-1:complete", "0"},
                                           {"7:outdated:kept=6", "7:kept=6:outdated"},
                                           {"7:kept=7", "7"},
+                                          {"7:mark=v1:kept=6", "7:kept=6:mark=v1"},
+                                          {"7:kept=6:mark=$(id)", "7:kept=6"},
                                           {"7:kept=6f:kept=", "7"},
                                           {"1f", "0"},
                                           {":outdated", "0"},

@@ -440,10 +440,11 @@ function drawFacts() {
 const CARDS = {down: "failed", degraded: "unhealthy", maintenance: "maintenance", healthy: "alive"};
 
 const versionLines = ({version_detail: detail, mixed_versions: mixed, outdated_detail: outdated,
-  fallback_detail: fallback, deploys}) => !deploys ? [] : [
-  brief(mixed ? "version mixed" : "version quiet", (mixed ? "Mixed versions: " : "") + detail),
+  fallback_detail: fallback, catch_up_warning: warning, deploys = []}) => [
+  ...detail ? [brief(mixed ? "version mixed" : "version quiet", (mixed ? "Mixed versions: " : "") + detail)] : [],
   ...outdated ? [make("span", "version mixed outdated", `Outdated: ${outdated}`)] : [],
   ...fallback ? [make("span", "version mixed", `Serving an old release: ${fallback}`)] : [],
+  ...warning ? [make("span", "version mixed", `Warning: ${warning}`)] : [],
   ...deploys.map(({version, member}) => brief("version deploying", `Deploying ${version}, started on ${member}`))];
 
 function drawServices() {
