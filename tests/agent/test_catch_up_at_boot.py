@@ -183,6 +183,59 @@ def test_the_result_includes_the_instances_of_an_earlier_pass(fleet, drained):
     assert ("Error: the deploy stopped: b is in maintenance" in done.stderr) == drained
 
 
+# --- after a failed script ---
+
+
+def reboot_after_a_failed_script(fleet, machine):
+    """Its version is then unknown, and its application is not up yet."""
+    machine.set("fail")
+    fleet.deploy(f"-node={machine.name}", "v2", status=1)
+    machine.clear("fail")
+    machine.shut_down()
+    machine.installed.write_text("status-503\n")
+    machine.boot()
+
+
+@pytest.mark.parametrize("names, words", [("a", []), ("ab", ["-min-healthy=2"])], ids=["alone", "quorum"])
+def test_an_instance_that_min_healthy_protects_keeps_its_release_while_it_starts(fleet, names, words):
+    a, *_ = fleet.start(names)
+    reboot_after_a_failed_script(fleet, a)
+    command = catch_up(a, *words)
+    wait_line(command, "Waiting for the application to start on a")
+    a.installed.write_text("v2\n")
+    assert "-min-healthy" in wait_line(command, "Error: nothing was deployed")
+    assert a.releases() == ["v2"]
+
+
+def test_an_instance_that_does_not_start_is_repaired_and_a_retry_does_not_wait_again(fleet):
+    a, = fleet.start("a")
+    reboot_after_a_failed_script(fleet, a)
+    fleet.cluster.wait_status("lb", "alive", agents=[a.agent])
+    a.set("fail")
+    output = refusal(a, "-timeout=3s")
+    assert "Deploying to a" in output.partition("Waiting for the application to start")[2]
+    a.clear("fail")
+    assert "application to start" not in finish(catch_up(a)) and a.releases()[-1] == "v1"
+
+
+@pytest.mark.parametrize("names, words", [("a", ["-min-healthy=0"]), ("ab", [])], ids=["downtime accepted", "healthy peer"])
+def test_an_instance_that_can_be_spared_is_repaired_at_once(fleet, names, words):
+    a, *_ = fleet.start(names)
+    reboot_after_a_failed_script(fleet, a)
+    assert "application to start" not in finish(catch_up(a, *words)) and a.releases()[-1] == "v1"
+
+
+def test_an_instance_that_is_starting_does_not_hold_up_a_new_one(fleet):
+    a, = fleet.start("a")
+    reboot_after_a_failed_script(fleet, a)
+    b = Machine(fleet, "b")
+    b.installed.write_text("status-503\n")
+    b.boot()
+    fleet.cluster.wait_all_alive()
+    fleet.deploy("-catch-up", "-no-skip", "-min-healthy=1")
+    assert a.releases()[-1] == b.releases()[-1] == "v1"
+
+
 # --- several at once ---
 
 

@@ -3,6 +3,7 @@
 
 #include "agent_view.h"
 #include "catch_up_plan.h"
+#include "duration.h"
 #include "loop.h"
 #include "readable_text.h"
 #include "stop_signals.h"
@@ -44,7 +45,8 @@ bool catch_up_await_cluster(struct rpc_client *client, uint64_t timeout, struct 
 
 /* --- waiting for a plan --- */
 
-/* A running rollout has time limits of its own, so `timeout` does not apply to it. */
+/* A running rollout has time limits of its own, so `timeout` does not apply to it. An instance that
+ * is still starting after `timeout` would have failed a deploy too, so it then counts as broken. */
 static bool await_plan(struct catch_up_plan *plan, const struct rolling_query *rolling,
                        const struct rollout_options *options, struct rpc_client *client,
                        struct buffer *error)
@@ -52,25 +54,33 @@ static bool await_plan(struct catch_up_plan *plan, const struct rolling_query *r
     static const char *const awaited[] = {
         [OBSTACLE_NO_HEALTHY_PEER] =
             "a healthy instance with the last complete version, which is missing on ",
+        [OBSTACLE_STARTING] = "the application to start on ",
         [OBSTACLE_SILENCE] = "a report from the agent on ",
         [OBSTACLE_TURN] = "the turn of an earlier rollout to end on ",
         [OBSTACLE_ROLLOUT] = "another rollout to end on "};
     uint64_t timeout = options->timeout;
     uint64_t deadline = loop_now() + timeout;
+    uint64_t min_healthy = options->min_healthy;
     do {
         enum obstacle previous = plan->obstacle;
         catch_up_plan_fini(plan);
         if (!catch_up_await_cluster(client, timeout, error) ||
-            !catch_up_plan_make(plan, rolling, options->no_skip, client, error))
+            !catch_up_plan_make(plan, rolling, options->no_skip, min_healthy, client, error))
             return false;
         if (plan->obstacle == OBSTACLE_NONE)
             return true;
         if (plan->obstacle != previous) {
             fputs("Waiting for ", stderr);
             put_text(stderr, awaited[plan->obstacle], plan->obstacle_member, "\n");
+            if (plan->obstacle == OBSTACLE_STARTING)
+                advise("its release is replaced unless it becomes healthy within %s (-timeout); to "
+                       "replace it now, use -min-healthy=0",
+                       DURATION_TEXT((int64_t)timeout));
         }
         if (plan->obstacle == OBSTACLE_ROLLOUT)
             deadline = loop_now() + timeout;
+        else if (loop_now() >= deadline && catch_up_plan_count(plan, VERDICT_STARTING) > 0)
+            min_healthy = 0;
         else if (loop_now() >= deadline)
             return buffer_refuse(error, "gave up waiting for %s%s (-timeout)",
                                  awaited[plan->obstacle], READABLE_TEXT(plan->obstacle_member));
@@ -96,6 +106,7 @@ static bool finish_without_rollout(const struct catch_up_plan *plan,
 {
     static const char *const reasons[] = {
         [VERDICT_TARGET] = "which is in maintenance",
+        [VERDICT_STARTING] = "which may still be starting",
         [VERDICT_NO_HEALTHY_PEER] = "because no instance with that version is healthy",
         [VERDICT_SAVES_NO_STAMPS] =
             "whose agent needs cserf 0.10.0 and a snapshot_path to catch up",
@@ -219,7 +230,7 @@ static bool attempt_until_current(const struct rolling_query *rolling, struct ro
         if (!rollout->options.no_skip || rollout->turns == 0)
             return true;
         if (!catch_up_await_cluster(client, rollout->options.timeout, error) ||
-            !catch_up_plan_make(&plan, rolling, true, client, error))
+            !catch_up_plan_make(&plan, rolling, true, 0, client, error))
             return false;
         if (!plan.lacks_reports &&
             catch_up_plan_count(&plan, VERDICT_NOTHING_TO_DO) == plan.survey.count)

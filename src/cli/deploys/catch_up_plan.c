@@ -111,11 +111,36 @@ static enum verdict verdict_on(const struct catch_up_plan *plan, size_t i, bool 
                : VERDICT_NO_HEALTHY_PEER;
 }
 
-static void judge_instances(struct catch_up_plan *plan, bool are_named, bool no_skip)
+/* A target that has missed no deploy has only lost its version, and may have a later release that
+ * works. After a boot, it cannot be told from a broken one until its application is up. Once a catch-up
+ * has given it a turn, there is nothing left to wait for. */
+static bool may_be_starting(const struct catch_up_plan *plan, size_t i)
+{
+    const struct turn_report *report = &plan->survey.instances[i].report;
+    return plan->instances[i].stamp >= plan->stamp && !turn_is_of_catch_up(report->owner) &&
+           (report->state == HEALTH_FAILING || report->state == HEALTH_STANDBY);
+}
+
+/* -min-healthy protects only instances that are healthy already. */
+static void hold_back_starting_targets(struct catch_up_plan *plan, uint64_t min_healthy)
+{
+    size_t healthy = 0;
+    for (size_t i = 0; i < plan->survey.count; i++)
+        healthy += plan->instances[i].healthy;
+    if (healthy >= min_healthy)
+        return;
+    for (size_t i = 0; i < plan->survey.count; i++)
+        if (plan->verdicts[i] == VERDICT_TARGET && may_be_starting(plan, i))
+            plan->verdicts[i] = VERDICT_STARTING;
+}
+
+static void judge_instances(struct catch_up_plan *plan, bool are_named, bool no_skip,
+                            uint64_t min_healthy)
 {
     plan->stamp = last_complete_stamp(plan->instances, plan->survey.count);
     for (size_t i = 0; i < plan->survey.count; i++)
         plan->verdicts[i] = verdict_on(plan, i, are_named, no_skip);
+    hold_back_starting_targets(plan, min_healthy);
     const struct stamped_instance *source = catch_up_source(plan->instances, plan->survey.count);
     if (!source)
         return;
@@ -189,6 +214,8 @@ static void note_doubts(struct catch_up_plan *plan)
         const struct stamped_instance *instance = &plan->instances[i];
         if (plan->verdicts[i] == VERDICT_NO_HEALTHY_PEER)
             note_obstacle(plan, OBSTACLE_NO_HEALTHY_PEER, i);
+        if (plan->verdicts[i] == VERDICT_STARTING)
+            note_obstacle(plan, OBSTACLE_STARTING, i);
         if (plan->survey.instances[i].is_due &&
             (instance->stamp == 0 ||
              (is_selected(plan, i) && instance_lacks_deploy(instance, plan->stamp, true))))
@@ -197,7 +224,8 @@ static void note_doubts(struct catch_up_plan *plan)
 }
 
 bool catch_up_plan_make(struct catch_up_plan *plan, const struct rolling_query *rolling,
-                        bool no_skip, struct rpc_client *client, struct buffer *error)
+                        bool no_skip, uint64_t min_healthy, struct rpc_client *client,
+                        struct buffer *error)
 {
     if (!client_read_members(client, &plan->members.list, error) ||
         !responders_select(&plan->members, rolling->query, error) ||
@@ -209,7 +237,7 @@ bool catch_up_plan_make(struct catch_up_plan *plan, const struct rolling_query *
         return buffer_refuse(error, "out of memory");
     if (!survey_instances(plan, rolling, client, error))
         return false;
-    judge_instances(plan, rolling->query->filter_nodes.size > 0, no_skip);
+    judge_instances(plan, rolling->query->filter_nodes.size > 0, no_skip, min_healthy);
     note_rollouts(plan, rolling->service);
     if (no_skip && catch_up_plan_count(plan, VERDICT_TARGET) == 0)
         note_doubts(plan);

@@ -9,6 +9,7 @@
 enum obstacle {
     OBSTACLE_NONE,
     OBSTACLE_NO_HEALTHY_PEER, /* only with -no-skip */
+    OBSTACLE_STARTING,        /* likewise */
     OBSTACLE_SILENCE,
     OBSTACLE_TURN,
     OBSTACLE_ROLLOUT,
@@ -18,6 +19,7 @@ enum obstacle {
 enum verdict {
     VERDICT_NOTHING_TO_DO,
     VERDICT_TARGET,
+    VERDICT_STARTING, /* it may still be starting, and -min-healthy would then protect it */
     VERDICT_NO_HEALTHY_PEER,
     VERDICT_SAVES_NO_STAMPS,
     VERDICT_ABSENT, /* -node names it, but its member is not alive */
@@ -39,9 +41,10 @@ struct catch_up_plan {
 };
 
 /* Fills an empty plan. Returns false with the reason in `error`. Call catch_up_plan_fini in either
- * case, which leaves the plan empty again. */
+ * case, which leaves the plan empty again. With a `min_healthy` of 0, no instance counts as starting. */
 bool catch_up_plan_make(struct catch_up_plan *plan, const struct rolling_query *rolling,
-                        bool no_skip, struct rpc_client *client, struct buffer *error);
+                        bool no_skip, uint64_t min_healthy, struct rpc_client *client,
+                        struct buffer *error);
 void catch_up_plan_fini(struct catch_up_plan *plan);
 
 size_t catch_up_plan_count(const struct catch_up_plan *plan, enum verdict verdict);
