@@ -150,7 +150,7 @@ def test_an_outdated_instance_that_stops_a_deploy_is_named_with_a_way_around_it(
     done = fleet.deploy("v3", status=1)
     advice = (done.stdout + done.stderr).partition("b was already outdated before its turn")[2]
     assert "go around it with" in advice and a.releases()[-1] == c.releases()[-1] == "v2", done
-    fleet.deploy("v3", *shlex.split(advice.partition("go around it with")[2])[:2])
+    fleet.deploy("v3", "-settle=1s", *shlex.split(advice.partition("go around it with")[2])[:2])
     assert [machine.releases()[-1] for machine in (a, b, c)] == ["v3", "v1", "v3"]
 
 

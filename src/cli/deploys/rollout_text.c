@@ -221,8 +221,13 @@ static void append_way_around(struct buffer *out, const struct rollout *rollout,
     else
         buffer_append_text(out, "put it into maintenance or ");
     buffer_append_text(out, "go around it with -tag ");
+    /* An outdated instance passes again once the filtered deploy has erased the last mark, and would
+     * then be selected. Its failed script has left it without a version, which does not change. */
+    bool lacks_version = rollout->options.is_deploy && instance->exit_status != 0;
     if (instance->before.machine_is_failing)
         buffer_append_text(out, "'" HEALTH_TAG "=^(passing)?$'");
+    else if (instance->was_outdated && lacks_version)
+        buffer_printf(out, "'" VERSION_TAG_PREFIX "%s=.+'", service);
     else if (rollout->options.is_deploy)
         buffer_printf(out, "'" SERVICE_TAG_PREFIX "%s=.*passing.*'", service);
     else
