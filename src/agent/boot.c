@@ -16,8 +16,10 @@
 #include "log.h"
 #include "signals.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* If `word` is "-NAME", "--NAME" or "-NAME=VALUE", returns the text after the name. Otherwise
@@ -105,6 +107,15 @@ static void add_address(struct boot_arguments *arguments, int position)
     arguments->count += 2;
 }
 
+/* After an I/O error, the agent must fail to read its configuration, and not start without its key. */
+static bool may_be_directory(const char *path)
+{
+    struct stat status;
+    if (stat(path, &status) == 0)
+        return S_ISDIR(status.st_mode);
+    return errno != EACCES && !file_is_absent(path);
+}
+
 bool boot_arguments_make(struct boot_arguments *arguments, int argc, char **argv)
 {
     *arguments = (struct boot_arguments){0};
@@ -116,7 +127,7 @@ bool boot_arguments_make(struct boot_arguments *arguments, int argc, char **argv
     if (!directory)
         directory = "/etc/serf";
     add_word(arguments, "agent");
-    if (!config_is_named(argc, argv) && is_directory(directory)) {
+    if (!config_is_named(argc, argv) && may_be_directory(directory)) {
         add_word(arguments, "-config-dir");
         add_word(arguments, directory);
     }

@@ -290,12 +290,13 @@ bool deployed_versions_init(struct deployed_versions *versions, struct loop *loo
                             struct agent_log *log, const struct agent_config *settings)
 {
     BUFFER(error, STATE_FILE_SIZE_MAX);
+    bool may_exist;
     versions->log = log;
-    if (!state_file_choose_path(settings, VERSIONS_FILE_SUFFIX, &versions->path))
+    if (!state_file_choose_path(settings, VERSIONS_FILE_SUFFIX, &versions->path, &may_exist))
         return false;
     if (!versions->path || settings->check_only)
         return true;
-    if (access(versions->path, F_OK) == 0 && !load(versions, &error))
+    if (may_exist && !load(versions, &error))
         agent_log_printf(
             log, LOG_LEVEL_WARN,
             "agent: The versions of the services are unknown until their next deploy: %s",

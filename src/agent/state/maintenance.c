@@ -247,10 +247,11 @@ static bool load(struct maintenance *maintenance, struct buffer *error)
 bool maintenance_init(struct maintenance *maintenance, const struct maintenance_config *config,
                       const struct agent_config *settings, struct buffer *error)
 {
+    bool may_exist;
     maintenance->config = *config;
-    if (!state_file_choose_path(settings, FILE_SUFFIX, &maintenance->path))
+    if (!state_file_choose_path(settings, FILE_SUFFIX, &maintenance->path, &may_exist))
         return buffer_refuse(error, "out of memory");
-    if (maintenance->path && access(maintenance->path, F_OK) == 0 && !load(maintenance, error))
+    if (may_exist && !load(maintenance, error))
         return false;
     if (!maintenance->path || settings->check_only)
         return true;

@@ -7,6 +7,9 @@
 #include "saved_text.h"
 #include "time_units.h"
 
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -185,22 +188,33 @@ void state_file_free(struct state_file *file, uint64_t deadline)
 
 /* --- reading --- */
 
-static bool exists(const char *path)
+/* The snapshot or tags file in such a directory stops the start, with an error that names its setting. */
+static bool is_in_forbidden_directory(const char *path)
 {
-    return access(path, F_OK) == 0;
+    char directory[PATH_MAX];
+    snprintf(directory, sizeof directory, "%s", path);
+    return access(dirname(directory), X_OK) != 0 && errno == EACCES;
 }
 
-bool state_file_choose_path(const struct agent_config *settings, const char *suffix, char **chosen)
+static bool must_be_read(const char *path)
 {
+    return !file_is_absent(path) && !is_in_forbidden_directory(path);
+}
+
+bool state_file_choose_path(const struct agent_config *settings, const char *suffix, char **chosen,
+                            bool *may_exist)
+{
+    *may_exist = false;
     const char *const state_files[] = {settings->snapshot_path, settings->tags_file};
-    for (size_t i = 0; i < sizeof state_files / sizeof *state_files; i++) {
+    for (size_t i = 0; i < sizeof state_files / sizeof *state_files && !*may_exist; i++) {
         struct stat status;
         char *path;
         if (!state_files[i] || (stat(state_files[i], &status) == 0 && !S_ISREG(status.st_mode)))
             continue;
         if (asprintf(&path, "%s%s", state_files[i], suffix) < 0)
             return false;
-        if (*chosen && (exists(*chosen) || !exists(path))) {
+        *may_exist = must_be_read(path);
+        if (*chosen && !*may_exist) {
             free(path);
             continue;
         }

@@ -81,8 +81,10 @@ const char *state_file_problem(struct state_file *file);
 
 /* Sets `*chosen`, which starts as NULL and which the caller frees, to the path of the snapshot or the
  * tags file with `suffix` appended. It prefers a file that exists, so that the state survives the
- * addition of a snapshot. A path such as /dev/null gets no neighbor. Returns false if memory runs out. */
-bool state_file_choose_path(const struct agent_config *settings, const char *suffix, char **chosen);
+ * addition of a snapshot. A path such as /dev/null gets no neighbor. `*may_exist` says whether the
+ * file has to be read, which it also has to after an I/O error. Returns false if memory runs out. */
+bool state_file_choose_path(const struct agent_config *settings, const char *suffix, char **chosen,
+                            bool *may_exist);
 
 /* Reads a state file as JSON. `name` is "keyring" or "tags". A syntax error includes its location
  * and `expected`, which describes the format. If `secret` is set, errors quote no values. On
