@@ -57,7 +57,7 @@ struct snapshot_file {
     struct loop *loop;
     struct disk *disk;
     struct background *thread;  /* NULL before the first job, or if it cannot be created */
-    struct file_syncer *syncer; /* NULL before the first urgent line, or if it cannot be created */
+    struct file_syncer *syncer; /* NULL before the first sync, or if it cannot be created */
     struct loop_timer timer;    /* starts the next job, or reports a slow one */
     bool rejoins;               /* rejoin_after_leave */
     bool busy;                  /* a job is in progress */
@@ -65,7 +65,7 @@ struct snapshot_file {
     uint64_t began;             /* when the last job began */
     uint64_t waited_until;      /* the budget for waiting for writes is spent up to this time */
     uint64_t synced_until;      /* likewise for syncs */
-    bool has_urgent, job_has_urgent; /* among the pending lines, and among those of the job */
+    bool needs_sync, job_needs_sync; /* for the pending lines, and for those of the job */
     uint64_t rewrite_at;             /* when to rewrite the file; TIMER_NEVER if not needed */
     bool rewrite_failed;             /* the last rewrite failed */
     uint64_t size, compact_at;       /* bytes */
@@ -263,7 +263,7 @@ static void end_job(void *context)
         set_threshold(file, file->size);
         measure(file->callbacks.compact_times, loop_now() - file->began);
     }
-    if (file->job_has_urgent && !disk->syncs)
+    if (file->job_needs_sync && !disk->syncs)
         request_sync(file);
     report_result(file);
     if (file->rewrite_at == TIMER_NEVER &&
@@ -281,8 +281,8 @@ static void begin_job(struct snapshot_file *file, bool rewrites)
     file->busy = true;
     file->ticks = 0;
     file->began = loop_now();
-    file->job_has_urgent = file->has_urgent;
-    file->has_urgent = false;
+    file->job_needs_sync = file->needs_sync;
+    file->needs_sync = false;
     disk->lines = file->pending;
     buffer_init(&file->pending, PENDING_MAX);
     buffer_init(&disk->compacted, FILE_SIZE_MAX);
@@ -358,7 +358,7 @@ void snapshot_file_append(struct snapshot_file *file, struct span lines, bool ur
         buffer_reset(&file->pending);
         file->rewrite_at = loop_now();
     }
-    file->has_urgent = file->has_urgent || urgent;
+    file->needs_sync = file->needs_sync || urgent || snapshot_record_is_about_peers(lines);
     if (urgent)
         write_urgently(file);
     else if (!file->busy && file->pending.size <= lines.size)

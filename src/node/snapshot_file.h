@@ -42,7 +42,8 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
 bool snapshot_file_check(const char *path, struct buffer *error);
 
 /* Queues complete lines. With `urgent`, blocks until they have been written to the file, unless
- * SNAPSHOT_WAIT_BUDGET_NS is used up, and has them synced in the background (file_syncer.h). */
+ * SNAPSHOT_WAIT_BUDGET_NS is used up, and has them synced in the background (file_syncer.h).
+ * Lines about peers are synced too, or a power cut after a join could split the cluster. */
 void snapshot_file_append(struct snapshot_file *file, struct span lines, bool urgent);
 
 /* Blocks until the queued lines have been written, like an urgent snapshot_file_append. With

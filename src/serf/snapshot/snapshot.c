@@ -456,3 +456,9 @@ void snapshot_write_time(struct buffer *out, const char *clock, uint64_t time)
 {
     buffer_printf(out, "%s: %llu\n", clock, (unsigned long long)time);
 }
+
+bool snapshot_record_is_about_peers(struct span lines)
+{
+    return span_starts_with(lines, "alive: ") || span_starts_with(lines, "not-alive: ") ||
+           span_starts_with(lines, "# failed: ") || span_starts_with(lines, "# seed: ");
+}

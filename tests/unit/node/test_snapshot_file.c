@@ -32,6 +32,15 @@ int fsync(int descriptor)
     return -1;
 }
 
+static atomic_uint background_syncs, synced_size;
+
+int fdatasync(int descriptor)
+{
+    background_syncs++;
+    synced_size = (unsigned)lseek(descriptor, 0, SEEK_END);
+    return 0;
+}
+
 static atomic_uint write_delay_us; /* UINT_MAX: the disk hangs */
 static atomic_uint clock_writes;   /* the writes that begin with a clock line */
 
@@ -450,6 +459,49 @@ TEST_F(lines_that_are_too_many_are_part_of_another_rewrite, set_up, tear_down)
     assert_int_equal(written_anew, 2);
     assert_file("clock: 7\n");
     free(line);
+}
+
+static void wait_for_sync(struct snapshot_file *file)
+{
+    uint64_t end = loop_now() + 30 * NANOSECONDS_PER_S;
+    while (synced_size != file_size() && loop_now() < end) {
+        snapshot_file_write_now(file, true); /* only hastens a sync that is already due */
+        usleep(1000);
+    }
+    assert_int_equal(synced_size, file_size());
+}
+
+TEST_F(a_change_of_the_peers_is_synced_but_a_clock_is_not, set_up, tear_down)
+{
+    static const char *const lines[] = {"alive: a 10.0.0.1:7946\n", "not-alive: a\n",
+                                        "# failed: a 10.0.0.1:7946 5\n", "clock: 2\n"};
+    struct snapshot_file *file = open_it();
+    for (size_t i = 0; i < 4; i++) {
+        snapshot_file_append(file, span_text(lines[i]), false);
+        uint64_t size = file_size() + strlen(lines[i]);
+        wait_for_size(size, loop);
+        if (i < 3)
+            wait_for_sync(file);
+    }
+    snapshot_file_write_now(file, true);
+    assert_int_equal(synced_size, file_size() - strlen(lines[3]));
+    snapshot_file_close(file);
+}
+
+TEST_F(a_cold_start_does_not_sync_once_for_each_member, set_up, tear_down)
+{
+    const struct span line = span_text("alive: a 10.0.0.1:7946\n");
+    struct snapshot_file *file = open_it();
+    uint64_t began = loop_now();
+    background_syncs = 0;
+    for (size_t members = 1; members <= 50; members++) {
+        snapshot_file_append(file, line, false);
+        wait_for_size(members * line.size, loop);
+    }
+    unsigned syncs = background_syncs;
+    assert_true(syncs <= 2 + (loop_now() - began) / NANOSECONDS_PER_S);
+    wait_for_sync(file);
+    snapshot_file_close(file);
 }
 
 TEST_F(what_a_sync_lost_is_written_anew, set_up, tear_down)
