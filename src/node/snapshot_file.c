@@ -385,6 +385,16 @@ const char *snapshot_file_problem(struct snapshot_file *file)
 
 /* --- opening and closing --- */
 
+/* A full disk does not prevent the start. The file is rewritten when there is space again. */
+static bool postpone_if_full(struct disk *disk, const char *operation)
+{
+    if (!is_lack_of_space(errno))
+        return false;
+    mark_stale(disk, operation, system_error_text(errno));
+    close_descriptor(disk);
+    return true;
+}
+
 static bool open_file(struct disk *disk, struct buffer *contents, struct buffer *error)
 {
     disk->descriptor = open(disk->path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, FILE_MODE);
@@ -394,6 +404,8 @@ static bool open_file(struct disk *disk, struct buffer *contents, struct buffer 
     disk->mode = known ? status.st_mode & FILE_MODE : FILE_MODE;
     if (disk->descriptor >= 0)
         return file_read(disk->path, contents, error);
+    if (postpone_if_full(disk, "open"))
+        return file_is_absent(disk->path) || file_read(disk->path, contents, error);
     return buffer_refuse(error, "failed to open snapshot: open %s: %s", disk->path,
                          system_error_text(errno));
 }
@@ -436,8 +448,9 @@ static bool load(struct disk *disk, bool rejoin, struct snapshot *snapshot, stru
     bool dated = fstat(disk->descriptor, &status) == 0;
     if (!snapshot_read(snapshot, buffer_span(&contents), rejoin))
         return buffer_refuse(error, "out of memory");
-    if (snapshot->complete_bytes < contents.size &&
-        ftruncate(disk->descriptor, (off_t)snapshot->complete_bytes) != 0)
+    bool is_torn = disk->descriptor >= 0 && snapshot->complete_bytes < contents.size;
+    if (is_torn && ftruncate(disk->descriptor, (off_t)snapshot->complete_bytes) != 0 &&
+        !postpone_if_full(disk, "truncate"))
         return buffer_refuse(error, "truncate %s: %s", disk->path, system_error_text(errno));
     snapshot->ended_by = dated ? (uint64_t)status.st_mtime + touch_interval / NANOSECONDS_PER_S : 0;
     snapshot->age = dated ? file_age(&status) : 0;
@@ -509,6 +522,8 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
     log_restore(file, snapshot);
     if (snapshot->newline_missing)
         buffer_append_u8(&file->pending, '\n');
+    if (file->disk->descriptor < 0)
+        file->rewrite_at = loop_now();
     plan_next_job(file);
     return file;
 }

@@ -31,7 +31,7 @@ struct snapshot_file_callbacks {
 
 /* Opens or creates the file with mode 0644, reads it into `snapshot`, and truncates a torn last
  * line. On failure, returns NULL and appends an error such as "failed to open snapshot: open PATH:
- * permission denied", with the code ERROR_SNAPSHOT_UNUSABLE. */
+ * permission denied", with the code ERROR_SNAPSHOT_UNUSABLE. A full disk is not a failure. */
 struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
                                          bool rejoin_after_leave,
                                          const struct snapshot_file_callbacks *callbacks,

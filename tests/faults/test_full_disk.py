@@ -12,6 +12,7 @@ from agents import OURS, timeout_after, wait_until
 from localcluster import kernel
 
 DISK_BYTES = 64 * 1024
+DISK_INODES = 64
 PAGE_BYTES = 4096
 KEYS = [base64.b64encode(bytes(range(start, start + 16))).decode() for start in (0, 50)]
 
@@ -31,8 +32,15 @@ class Disk:
                 except OSError:
                     pass
 
+    def use_up_inodes(self):
+        """Then not even an empty file or a socket can be created, as on a full XFS."""
+        with pytest.raises(OSError, match="No space left"):
+            for number in range(DISK_INODES):
+                (self.directory / f"ballast{number}").touch()
+
     def free_space(self):
-        self.ballast.unlink()
+        for path in self.directory.glob("ballast*"):
+            path.unlink()
 
 
 @pytest.fixture(scope="module")
@@ -49,7 +57,7 @@ def private_mounts():
 def disk(private_mounts, tmp_path):
     directory = tmp_path / "disk"
     directory.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "disk", directory], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},nr_inodes={DISK_INODES}", "disk", directory], check=True)
     yield Disk(directory)
     subprocess.run(["umount", "--lazy", directory], check=True)
 
@@ -274,3 +282,17 @@ def test_after_a_deploy_on_a_full_disk_a_restarted_agent_does_not_claim_the_earl
     agent.cli("deploy", "-min-healthy=0", "-settle=0", "web", "v2")
     agent.kill()
     assert cluster.agent(OURS, "a", config=config).members()["a"]["tags"].get("serf:version:web") in (None, "v2")
+
+
+@pytest.mark.slow
+def test_an_agent_starts_without_space_for_its_snapshot_and_the_copy_of_its_keys(cluster, disk, tmp_path):
+    source, keys, snapshot = tmp_path / "source", disk.directory / "keys", disk.directory / "snapshot"
+    source.write_text(json.dumps(KEYS), encoding="ascii")
+    peer = cluster.agent(OURS, "peer", f"-encrypt={KEYS[0]}")
+    disk.use_up_inodes()
+    agent = cluster.agent(OURS, "full", join=[peer],
+                          config={"keyring_source": str(source), "keyring_file": str(keys), "snapshot_path": str(snapshot)})
+    wait_until(lambda: agent.run("status", "-format=json").stdout.count('"file-unsaved"') == 2, "both files are reported")
+    disk.free_space()
+    wait_until(lambda: agent.run("status", "-check").returncode == 0, "both are saved", timeout_after(30))
+    assert json.loads(keys.read_text()) == KEYS and f"alive: peer {peer.address}\n" in snapshot.read_text()

@@ -28,14 +28,23 @@ static void on_change_completed(void *context, struct state_change *change, cons
         serf_keyring_saved(node_core(keyring->node), loop_now(), change->query, error);
 }
 
-static bool load(struct keyring *keys, const struct agent_config *settings, struct buffer *error)
+/* A full disk sets `*is_unsaved` instead of failing, because the next start would find the same keys. */
+static bool load(struct keyring *keys, const struct agent_config *settings, bool *is_unsaved,
+                 struct buffer *error)
 {
+    size_t start = error->size;
     const char *path = settings->keyring_file, *source = settings->keyring_source;
     if (!agent_config_check_key_source(settings, error))
         return false;
     if (source ? keyring_file_renew(path, source, keys, settings->check_only, error)
                : keyring_file_load(path, keys, error))
         return true;
+    if (error->code == ERROR_NO_SPACE) {
+        *is_unsaved = true;
+        error->code = ERROR_UNSPECIFIED;
+        buffer_truncate(error, start);
+        return true;
+    }
     return agent_config_append_origin(
         error, settings, error->code == ERROR_KEYRING_SOURCE ? "keyring_source" : "keyring_file",
         NULL);
@@ -51,7 +60,8 @@ bool agent_keyring_init(struct agent_keyring *keyring, struct loop *loop, struct
         return buffer_refuse(error, "out of memory");
     if (!settings->keyring_file)
         return true;
-    if (!load(keyring->keys, settings, error))
+    bool is_unsaved = false;
+    if (!load(keyring->keys, settings, &is_unsaved, error))
         return false;
     agent_log_printf(log, LOG_LEVEL_INFO, "agent: Restored keyring with %zu keys from %s",
                      keyring_count(keyring->keys), settings->keyring_file);
@@ -64,6 +74,8 @@ bool agent_keyring_init(struct agent_keyring *keyring, struct loop *loop, struct
                                                                .context = keyring,
                                                                .contents = write_contents,
                                                                .completed = on_change_completed});
+    if (keyring->file && is_unsaved)
+        state_file_save(keyring->file);
     return keyring->file || buffer_refuse(error, "out of memory");
 }
 

@@ -14,7 +14,7 @@ bool keyring_file_load(const char *path, struct keyring *keyring, struct buffer 
 /* Loads a keyring file that is a writable copy of a read-only `source`, such as a mounted Secret.
  * The keys of `source` come first, then those that only `path` has, which may be newer. The result
  * is saved to `path`; with `check_only`, this only checks that it could be. An error about `source`
- * has the code ERROR_KEYRING_SOURCE. */
+ * has the code ERROR_KEYRING_SOURCE. After ERROR_NO_SPACE, `keyring` is complete. */
 bool keyring_file_renew(const char *path, const char *source, struct keyring *keyring,
                         bool check_only, struct buffer *error);
 

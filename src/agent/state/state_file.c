@@ -132,6 +132,11 @@ void state_file_change(struct state_file *file, const struct state_change *chang
     text_map_fini(&lost.tags);
 }
 
+void state_file_save(struct state_file *file)
+{
+    persistent_file_save(file->writer);
+}
+
 struct state_change *state_file_changes(const struct state_file *file)
 {
     return file ? file->changes : NULL;

@@ -69,6 +69,9 @@ void state_file_free(struct state_file *file, uint64_t deadline);
  * fields for its kind of file. */
 void state_file_change(struct state_file *file, const struct state_change *change);
 
+/* Has the file written although no client waits for that. */
+void state_file_save(struct state_file *file);
+
 /* Returns the list of pending changes, oldest first. Accepts NULL. */
 struct state_change *state_file_changes(const struct state_file *file);
 
