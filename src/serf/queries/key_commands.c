@@ -22,6 +22,7 @@ struct key_command {
     uint8_t key_size;
     uint8_t key[KEY_REQUEST_SIZE_MAX];
     struct key_report report;
+    bool lacks_keys; /* memory ran out, so the report omits a key that a member has */
 };
 
 static void receive_response(struct serf *serf, const struct collector *collector,
@@ -52,24 +53,27 @@ static void add_message(struct key_report *report, struct span node, struct span
                              .bytes = bytes};
 }
 
-static void count_key(struct key_count **counts, uint32_t *size, struct span key)
+/* Returns false if memory runs out. */
+static bool count_key(struct key_count **counts, uint32_t *size, struct span key)
 {
     assert(*size <= REPORTED_KEYS_MAX);
     if (key.size == 0 || key.size > KEY_TEXT_SIZE_MAX)
-        return;
+        return true;
     for (uint32_t i = 0; i < *size; i++)
         if (key.size == strlen((*counts)[i].key) &&
             memcmp((*counts)[i].key, key.data, key.size) == 0) {
             (*counts)[i].nodes++;
-            return;
+            return true;
         }
-    struct key_count *grown =
-        *size < REPORTED_KEYS_MAX ? realloc(*counts, (*size + 1) * sizeof *grown) : NULL;
+    if (*size == REPORTED_KEYS_MAX)
+        return true;
+    struct key_count *grown = realloc(*counts, (*size + 1) * sizeof *grown);
     if (!grown)
-        return;
+        return false;
     *counts = grown;
     grown[*size] = (struct key_count){.nodes = 1};
     memcpy(grown[(*size)++].key, key.data, key.size);
+    return true;
 }
 
 static void free_report(struct key_report *report)
@@ -161,12 +165,13 @@ static void run_command(struct serf *serf, struct key_command *command)
     struct serf_query_parameters parameters = {.name = span_text(names[command->operation]),
                                                .payload = buffer_span(&payload),
                                                .relay_factor = command->relay_factor};
-    struct collector *collector = query_start(serf, &key_query_owner, &parameters, &error);
+    struct collector *collector =
+        payload.failed ? NULL : query_start(serf, &key_query_owner, &parameters, &error);
     if (collector)
         command->query = collector->id;
     command->report.nodes = live_count(serf);
-    if (!collector)
-        end_command(serf, command, buffer_text(&error));
+    if (!collector) /* an empty error would mean success */
+        end_command(serf, command, *buffer_text(&error) ? buffer_text(&error) : "out of memory");
     if (payload.size)
         explicit_bzero(payload.data, payload.size);
 }
@@ -198,6 +203,7 @@ uint32_t key_command_start(struct serf *serf, enum key_operation operation, stru
     if (!command) {
         emit_result(serf, id, &no_report,
                     key.size > KEY_REQUEST_SIZE_MAX ? "key size must be 16, 24 or 32 bytes"
+                    : waiting < KEY_COMMANDS_MAX    ? "out of memory"
                                                     : "too many key commands are in progress");
     } else {
         command->id = id;
@@ -220,7 +226,8 @@ static void add_failure(struct key_report *report, struct span from, const char 
     add_message(report, from, span_text(text));
 }
 
-static void count_keys(struct key_report *report, const struct key_response *response)
+/* Returns false if memory runs out. */
+static bool count_keys(struct key_report *report, const struct key_response *response)
 {
     struct msgpack_reader reader = msgpack_reader_of(response->keys);
     uint32_t count = 0;
@@ -230,9 +237,10 @@ static void count_keys(struct key_report *report, const struct key_response *res
         struct span key;
         if (msgpack_read_bytes(&reader, &key) != MSGPACK_OK)
             break;
-        count_key(&report->keys, &report->key_count, key);
+        if (!count_key(&report->keys, &report->key_count, key))
+            return false;
     }
-    count_key(&report->primary_keys, &report->primary_count, response->primary_key);
+    return count_key(&report->primary_keys, &report->primary_count, response->primary_key);
 }
 
 static void receive_response(struct serf *serf, const struct collector *collector,
@@ -258,7 +266,7 @@ static void receive_response(struct serf *serf, const struct collector *collecto
             add_message(report, from, response.message);
         if (response.result && response.message.size > 0)
             serf_log(serf, LOG_LEVEL_WARN, "serf: %.*s", SPAN_PRINT(response.message));
-        count_keys(report, &response);
+        command->lacks_keys |= !count_keys(report, &response);
     }
     collectors_end_complete(serf);
 }
@@ -275,13 +283,15 @@ static void query_ended(struct serf *serf, const struct collector *collector)
         if (report->nodes++ < report->responses + MISSING_NAMED_MAX)
             add_message(report, member_name(&serf->core.table, member), span_text("no answer"));
     char error[96];
-    if (report->errors != 0)
+    if (command->lacks_keys)
+        snprintf(error, sizeof error, "out of memory");
+    else if (report->errors != 0)
         snprintf(error, sizeof error, "%u/%u nodes reported failure", report->errors,
                  report->nodes);
     else
         snprintf(error, sizeof error, "%u/%u nodes reported success", report->responses,
                  report->nodes);
-    bool ok = report->errors == 0 && report->responses == report->nodes;
+    bool ok = !command->lacks_keys && report->errors == 0 && report->responses == report->nodes;
     end_command(serf, command, ok ? NULL : error);
     run_next_commands(serf);
 }

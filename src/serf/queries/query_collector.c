@@ -33,14 +33,15 @@ uint64_t serf_query_timeout(const struct serf *serf)
 static struct collector *new_collector(struct serf *serf, const struct query_owner *owner,
                                        struct buffer *error)
 {
-    struct collector *collector =
-        serf->collectors.by_id.count < COLLECTORS_MAX ? calloc(1, sizeof *collector) : NULL;
-    if (!collector) {
+    if (serf->collectors.by_id.count >= COLLECTORS_MAX) {
         error->code = ERROR_SEND_QUEUE_FULL;
         buffer_printf(error, "%u queries are in progress, which is the limit",
                       (unsigned)COLLECTORS_MAX);
         return NULL;
     }
+    struct collector *collector = allocate_or_refuse(sizeof *collector, error);
+    if (!collector)
+        return NULL;
     do
         serf->collectors.last_id++;
     while (serf->collectors.last_id == 0 ||
@@ -48,6 +49,7 @@ static struct collector *new_collector(struct serf *serf, const struct query_own
     if (!timer_heap_reserve(&serf->core.timers, 1) ||
         !number_map_insert(&serf->collectors.by_id, serf->collectors.last_id, collector)) {
         free(collector);
+        buffer_append_text(error, "out of memory");
         return NULL;
     }
     collector->timer.kind = TIMER_COLLECTOR;

@@ -58,6 +58,10 @@ static void drain(struct life *life)
             life->opened = effect.open.stream;
         if (effect.kind == EFFECT_RESOLVE)
             life->request = effect.resolve.request;
+        if (effect.kind == EFFECT_COMMAND_DONE)
+            assert_true(effect.done.ok || effect.done.error.size > 0);
+        if (effect.kind == EFFECT_KEYS_DONE)
+            assert_true(effect.keys.report->responses > 0 || effect.keys.error.size > 0);
     }
 }
 
