@@ -3,6 +3,7 @@
 
 #include "duration.h"
 #include "files.h"
+#include "member_template.h"
 #include "shell_command.h"
 #include "siphash.h"
 
@@ -126,7 +127,7 @@ bool rendered_file_is_device(const struct rendered_file *file)
 
 bool rendered_file_exists(const struct rendered_file *file)
 {
-    return is_device(file->path) ? file->printed.size > 0 : access(file->path, F_OK) == 0;
+    return is_device(file->path) ? file->printed.size > 0 : !file_is_absent(file->path);
 }
 
 /* This comes before any write, because the new contents inherit the mode of the old file. */
@@ -214,24 +215,38 @@ static bool is_run_due(const struct rendered_file *file)
 {
     BUFFER(marker, PATH_SIZE_MAX);
     append_hidden(&marker, file->path, ".serf-run");
-    return file->run_due || (file->run && access(buffer_text(&marker), F_OK) == 0);
+    return file->run_due ||
+           (file->run && !is_device(file->path) && !file_is_absent(buffer_text(&marker)));
+}
+
+/* The mark comes first, because the process may die right after the write. A write in place can fail
+ * after it has changed the file, so the mark stays unless the file is known to be as it was. */
+static bool replace_and_mark(struct rendered_file *file, struct span contents, struct buffer *error)
+{
+    BUFFER(old, RENDERED_SIZE_MAX);
+    bool was_due = is_run_due(file);
+    bool has_old = !is_device(file->path) && file_read(file->path, &old, IGNORED_ERROR);
+    set_run_due(file, true);
+    if (replace(file, contents, error))
+        return true;
+    bool is_unchanged = has_old ? has_contents(file, buffer_span(&old))
+                                : is_device(file->path) || file_is_absent(file->path);
+    if (is_unchanged && !was_due)
+        set_run_due(file, false);
+    return false;
 }
 
 static enum rendered_result update(struct rendered_file *file, struct span contents,
                                    struct buffer *error)
 {
-    bool due = is_run_due(file);
     if (!apply_mode(file, error))
         return RENDERED_FAILED;
     if (!has_contents(file, contents)) {
         if (file->check && !check(file, contents, error))
             return RENDERED_FAILED;
-        set_run_due(file, true); /* first, because the process may die right after the write */
-        if (!replace(file, contents, error)) {
-            set_run_due(file, due);
+        if (!replace_and_mark(file, contents, error))
             return RENDERED_FAILED;
-        }
-    } else if (!due) {
+    } else if (!is_run_due(file)) {
         return RENDERED_SAME;
     }
     if (file->run && !run_shell(file, "-run", file->run, file->path, error)) {

@@ -26,8 +26,9 @@ struct rendered_file {
 
 enum rendered_result { RENDERED_SAME, RENDERED_REPLACED, RENDERED_FAILED };
 
-/* Brings the file up to date, and waits for the commands. If the check or the write fails, the old
- * file stays, and the result is RENDERED_FAILED with the reason in `error`.
+/* Brings the file up to date, and waits for the commands. If the check or the write fails, the
+ * result is RENDERED_FAILED with the reason in `error`. The old file then stays, unless it is
+ * written in place, in which case `run` remains due.
  *
  * A failing `run` has the same result, but the file has been replaced by then. The command is
  * retried at each update until it succeeds, even by a later process: a marker file .NAME.serf-run

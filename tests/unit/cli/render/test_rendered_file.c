@@ -2,13 +2,29 @@
 #include "rendered_file.h"
 #include "support.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <sys/syscall.h>
 
 static struct buffer error;
+static const char *failing_path; /* syncs fail for every file whose path begins like this */
+
+/* In place of the C library's. */
+int fsync(int descriptor)
+{
+    char link[32], path[256] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", descriptor);
+    assert_true(readlink(link, path, sizeof path - 1) > 0);
+    if (!failing_path || !span_starts_with(span_text(path), failing_path))
+        return (int)syscall(SYS_fsync, descriptor);
+    errno = ENOSPC;
+    return -1;
+}
 
 static int set_up(void **state)
 {
     buffer_init(&error, 4096);
+    failing_path = NULL;
     return make_directory(state);
 }
 
@@ -60,6 +76,21 @@ TEST_F(run_command_is_not_due_after_a_failed_write, set_up, tear_down)
     assert_int_equal(rmdir(path), 0);
     write_test_file("hosts", "a");
     assert_int_equal(rendered_file_update(&file, span_text("a"), &error), RENDERED_SAME);
+}
+
+TEST_F(run_command_is_due_after_a_failed_write_only_if_that_changed_the_file, set_up, tear_down)
+{
+    char path[128];
+    snprintf(path, sizeof path, "%s", write_test_file("hosts", "a"));
+    struct rendered_file first = {.path = path, .run = "true", .in_place = true}, second = first;
+    failing_path = test_directory;
+    assert_int_equal(rendered_file_update(&first, span_text("bb"), &error), RENDERED_FAILED);
+    assert_int_equal(rendered_file_update(&second, span_text("a"), &error), RENDERED_SAME);
+    failing_path = path;
+    assert_int_equal(rendered_file_update(&first, span_text("b"), &error), RENDERED_FAILED);
+    assert_file("hosts", "b");
+    failing_path = NULL;
+    assert_int_equal(rendered_file_update(&second, span_text("b"), &error), RENDERED_REPLACED);
 }
 
 /* A pipe cannot be read back to see whether the contents have changed. */
