@@ -42,6 +42,12 @@ static enum release_state release_state(void *context, const char *service)
     return participant_release_state(&agent->turns.participant, loop_now(), span_text(service));
 }
 
+static bool is_installing(void *context, const char *service)
+{
+    const struct agent *agent = context;
+    return participant_is_installing(&agent->turns.participant, span_text(service));
+}
+
 static bool has_usable_list(void *context)
 {
     struct agent *agent = context;
@@ -66,6 +72,7 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
                                          .context = agent,
                                          .changed = on_check_results_changed,
                                          .is_excused = is_excused_by_maintenance,
+                                         .is_installing = is_installing,
                                          .watch_ports = settings->watch_ports,
                                          .release_state = release_state,
                                          .addresses = current_addresses};

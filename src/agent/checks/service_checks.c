@@ -53,6 +53,7 @@ struct check {
     struct check_trial trial;
     uint64_t watched_until; /* by a rollout */
     bool failed_early_run;  /* the last run failed, and did not count toward the threshold */
+    bool owes_warning; /* it began to fail during a deploy's turn, and has not been warned about */
     struct buffer title, reason, output;
     struct proxy_report proxy;
     struct address_proof address_proof;
@@ -139,6 +140,22 @@ static bool is_failure_normal(const struct check *check)
            (config->is_excused && config->is_excused(config->context, check->status->service));
 }
 
+/* A deploy restarts the application, so a failure is worth a warning only if it outlasts the turn. */
+static bool is_being_installed(const struct check *check)
+{
+    const struct checks_config *config = &check->checks->config;
+    const char *service = check->status->service;
+    return service && config->is_installing && config->is_installing(config->context, service);
+}
+
+static void log_failing(struct check *check)
+{
+    bool is_problem = !check->status->discovery_only;
+    check->owes_warning = is_problem && is_being_installed(check);
+    log_failure(check, is_problem && !check->owes_warning ? LOG_LEVEL_WARN : LOG_LEVEL_INFO,
+                "is failing");
+}
+
 static void change_state(struct check *check, bool passing, bool first)
 {
     struct checks *checks = check->checks;
@@ -152,11 +169,12 @@ static void change_state(struct check *check, bool passing, bool first)
     status->has_result = true;
     check->has_passed |= passing;
     check->untagged = false;
+    check->owes_warning = false;
     check->opposite_results = 0;
     if (passing)
         agent_log_printf(checks->config.log, LOG_LEVEL_INFO, "agent: %s is passing", status->title);
     else
-        log_failure(check, status->discovery_only ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "is failing");
+        log_failing(check);
     /* One restart of a service with several checks must not use up the rate limit. */
     bool changes_tag = !status->service || checks_service_state(checks, status->service) != before;
     if (first || changes_tag || checks->change_due == TIMER_NEVER)
@@ -217,6 +235,8 @@ static void apply_thresholds(struct check *check, const struct check_result *res
     check->opposite_results = result->passed == status->passing ? 0 : check->opposite_results + 1;
     if (first || check->opposite_results >= threshold(check, result->passed))
         change_state(check, result->passed, first);
+    else if (!result->passed && check->owes_warning && !is_being_installed(check))
+        log_failing(check);
     else if (!result->passed)
         log_failure(check, LOG_LEVEL_DEBUG, "failed");
     if (!result->passed && !status->passing)

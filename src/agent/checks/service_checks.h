@@ -30,6 +30,8 @@ struct checks_config {
     /* Returns whether maintenance excuses the checks of `service`, or for NULL those of the machine.
      * Optional. */
     bool (*is_excused)(void *context, const char *service);
+    /* Returns whether a deploy is installing a release of `service` here. Optional. */
+    bool (*is_installing)(void *context, const char *service);
     /* Runs a service's checks as soon as one of its listeners appears or disappears. */
     bool watch_ports;
     /* Required with watch_ports, or with a strict service. */

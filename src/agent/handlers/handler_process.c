@@ -22,10 +22,12 @@ enum {
     MASKED_SIZE_MAX = 8 * INVOKE_OUTPUT_SIZE_MAX,
 };
 
+/* A turn drains and restarts a service, so it is slow by design, and its rollout has a time limit. */
 static void on_slow(void *context)
 {
     struct handler_process *process = context;
-    agent_log_printf(process->shared->config.log, LOG_LEVEL_WARN,
+    bool is_turn = handler_decides(process->handler, process->event);
+    agent_log_printf(process->shared->config.log, is_turn ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN,
                      "agent: Script '%s' slow, execution exceeding 1s", process->script);
 }
 
