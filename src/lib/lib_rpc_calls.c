@@ -22,6 +22,21 @@ static void write_tags(struct buffer *out, const struct cserf_tag *tags, size_t 
     }
 }
 
+/* A NULL expression matches everything, so it is left out. An empty one matches only an empty value. */
+static void write_tag_filters(struct buffer *out, const struct cserf_tag *tags, size_t count)
+{
+    uint32_t given = 0;
+    for (size_t i = 0; i < count; i++)
+        given += tags[i].value != NULL;
+    msgpack_write_map(out, given);
+    for (size_t i = 0; i < count; i++) {
+        if (!tags[i].value)
+            continue;
+        msgpack_write_string_text(out, tags[i].key);
+        msgpack_write_string_text(out, tags[i].value);
+    }
+}
+
 static enum cserf_code too_large(struct cserf_error *error)
 {
     return lib_fail(error, CSERF_INVALID, "the request is larger than the limit of 1 MiB");
@@ -70,7 +85,7 @@ enum cserf_code cserf_rpc_members_filtered(struct cserf_rpc *rpc, const char *na
     if (code != CSERF_OK)
         return code;
     BUFFER(tag_map, CALL_LIST_MAX);
-    write_tags(&tag_map, tags, tag_count);
+    write_tag_filters(&tag_map, tags, tag_count);
     const struct rpc_members_filtered body = {
         .name = span_text(name), .status = span_text(status), .tags = buffer_span(&tag_map)};
     code = tag_map.failed

@@ -179,6 +179,14 @@ def test_no_function_has_the_name_of_one_in_a_library():
     assert not clashes
 
 
+def test_every_function_that_the_library_exports_is_used_by_a_test():
+    def code(pattern):
+        return re.sub(r"(?s)/\*.*?\*/", "", "".join(Path(path).read_text("utf-8") for path in source_files(pattern)))
+    exported = set(re.findall(r"(?m)^CSERF_API[^;(]*\b(cserf_\w+)\(", code("include/cserf/*.h")))
+    assert "cserf_rpc_new" in exported
+    assert not exported - set(re.findall(r"\bcserf_\w+", code("tests/**/*.c")))
+
+
 def test_every_test_directory_has_a_readme():
     directories = [path for path in source_files("tests/*") if os.path.isdir(path)
                    and not path.endswith("__pycache__")]

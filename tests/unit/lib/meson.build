@@ -12,6 +12,6 @@ foreach name : ['lib_callback', 'lib_embedding', 'lib_member', 'lib_rpc']
 endforeach
 
 # pytest compiles these programs. This target only tells clang-tidy where their headers are.
-static_library('embedding_programs', '../../support/sharded_cache.c',
+static_library('embedding_programs', '../../support/sharded_cache.c', '../../support/rpc_calls.c',
   '../../packaging/libevent_program.c', '../../packaging/starved_program.c',
   include_directories: public_includes, build_by_default: false)
