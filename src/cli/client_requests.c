@@ -14,12 +14,6 @@ bool client_call(struct rpc_client *client, enum rpc_command command, const void
            (buffer_append_text(error, "malformed response") && false);
 }
 
-void client_note_record(void *context, uint64_t seq, struct span body)
-{
-    (void)seq, (void)body;
-    *(bool *)context = true;
-}
-
 bool client_read_members(struct rpc_client *client, struct member_list *list, struct buffer *error)
 {
     struct span answer;

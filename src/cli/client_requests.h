@@ -13,10 +13,6 @@ bool client_call(struct rpc_client *client, enum rpc_command command, const void
                  uint64_t timeout, const struct msgpack_structure *structure, void *response,
                  struct buffer *error);
 
-/* A callback for rpc_client_on_record that discards the record and sets the bool at `context`. It
- * suits commands that only need to know that something has changed. */
-void client_note_record(void *context, uint64_t seq, struct span body);
-
 /* Fetches all members into `list`, which the caller then owns. Returns false with the reason in
  * `error`. */
 bool client_read_members(struct rpc_client *client, struct member_list *list, struct buffer *error);
