@@ -11,16 +11,15 @@ import pytest
 
 import command_table as table
 import waits
-from agents import AGREE_SECONDS, OURS, POLL_INTERVAL, SERF, REPOSITORY, run
+from agents import AGREE_SECONDS, OURS, POLL_INTERVAL, SERF, REPOSITORY, run, wait_until
 from command_masks import masked
 from command_runner import Stage, run_row
-
-pytestmark = pytest.mark.unsharded_in_test_all
 
 DIFFERENCES = REPOSITORY / "tests/interop/differences.md"
 FLAG = re.compile(r"(?m)^\s+-([a-z][a-z0-9-]*)")
 ATTEMPTS = 3
-useful_masks, rows_run = set(), []
+ROW_THAT_NEEDS = {table.HELP: "event", table.ADVICE: "join {nobody}", table.HELD: "agent -join={nobody}",
+                  table.WORDS: "join {nobody}", table.ROWS: "members"}
 
 
 @pytest.fixture(scope="module")
@@ -61,22 +60,14 @@ def try_row(stage, row, attempt):
     try:
         results = run_row(stage, row, attempt)
     except AssertionError as problem:
-        return None, str(problem)
-    return results, judge(row, results)
+        return str(problem)
+    return judge(row, results)
 
 
 def begins_alike(ours, theirs):
     """Whether each line from cserf is a line from Serf, optionally followed by a hint."""
     ours, theirs = ours.splitlines(), theirs.splitlines()
     return len(ours) == len(theirs) and all(map(str.startswith, ours, theirs))
-
-
-def note_useful_masks(row, results):
-    for mask in table.DOCUMENTED_MASKS:
-        if mask in row.all_masks:
-            bare = [masked(*result, without=mask) for result in results.values()]
-            if any(outcome != bare[0] for outcome in bare):
-                useful_masks.add(mask)
 
 
 @pytest.mark.parametrize("row", [
@@ -87,13 +78,11 @@ def test_a_command_answers_as_in_serf_or_as_documented(hashicorp_serf, stage, ro
     deadline = time.monotonic() + (AGREE_SECONDS if row.slow or row.argv[:1] == ["keys"] else 0)
     with waits.timed("the row has the expected result", AGREE_SECONDS):
         for attempt in itertools.count():
-            results, wrong = try_row(stage, row, attempt)
+            wrong = try_row(stage, row, attempt)
             if wrong is None or (attempt + 1 >= ATTEMPTS and time.monotonic() >= deadline):
                 break
             time.sleep(POLL_INTERVAL)
         assert wrong is None, wrong
-    note_useful_masks(row, results)
-    rows_run.append(row)
 
 
 def test_every_difference_of_the_table_is_documented():
@@ -102,10 +91,16 @@ def test_every_difference_of_the_table_is_documented():
     assert reasons | set(table.DOCUMENTED_MASKS.values()) <= known, reasons - known
 
 
-def test_every_documented_mask_is_needed():
-    if len(rows_run) < len(table.ROWS_OF_THE_TABLE):
-        pytest.skip("not all rows were run")
-    assert useful_masks == set(table.DOCUMENTED_MASKS)
+@pytest.mark.parametrize("mask", table.DOCUMENTED_MASKS)
+def test_every_documented_mask_is_needed(hashicorp_serf, stage, mask):
+    """Serf lists its members in a random order, which can happen to be the sorted one."""
+    row = next(row for row in table.ROWS_OF_THE_TABLE if row.words == ROW_THAT_NEEDS[mask] and mask in row.all_masks)
+    assert not row.differs
+
+    def differs_without_it():
+        first, *others = [masked(*result, without=mask) for result in run_row(stage, row).values()]
+        return any(outcome != first for outcome in others), first
+    wait_until(differs_without_it, f"`{row.words}` differs without the mask")
 
 
 @pytest.mark.parametrize("command", [name for name in table.COMMANDS if name != "version"])
