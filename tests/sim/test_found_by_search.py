@@ -90,3 +90,7 @@ def test_an_event_that_a_partition_cuts_off_in_flight_may_expire():
 
 def test_an_exclusion_of_a_leaving_member_is_judged_when_it_is_made():
     assert_passes("excluded-while-leaving", 1455055440)
+
+
+def test_the_time_to_exclude_a_member_starts_over_when_it_refutes_its_failure():
+    assert_passes("revived-through-a-block", 914000026)

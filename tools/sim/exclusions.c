@@ -26,6 +26,7 @@ struct pair {
     uint64_t mishaps[HANDSHAKES + PINGS]; /* when packets were lost or late, the latest first */
     uint32_t lost_in_outage;              /* datagrams to the viewer */
     bool excluded, recurred, may_have_recurred;
+    bool has_failed;
     uint64_t ended_at;   /* like changed_at, but kept if a failure is only possible */
     uint64_t changed_at; /* on the viewer's clock; 0 if a next exclusion is no recurrence */
     uint32_t address;    /* of the subject, in the viewer's list */
@@ -37,9 +38,10 @@ struct observed_machine {
     struct change_cursor cursor;
     uint64_t off_since, off_until;
     uint64_t waits_since,
-        waits_until;    /* it was paused, stalled or slow, and acts on old evidence */
-    uint32_t side;      /* the first machine that it reaches, in an outage */
-    uint64_t judged_at; /* the start of the last outage that it was judged for */
+        waits_until;     /* it was paused, stalled or slow, and acts on old evidence */
+    uint32_t side;       /* the first machine that it reaches, in an outage */
+    uint64_t judged_at;  /* the start of the last outage that it was judged for */
+    uint64_t revived_at; /* when a member that cannot reach it last withdrew its failure */
 };
 
 struct exclusions {
@@ -286,6 +288,13 @@ static void require_exclusions(struct simulation *simulation, const struct machi
         if (!is_beyond(simulation, viewer->number, subject) ||
             !is_alive_on_side(simulation, viewer->number, subject))
             continue;
+        /* It is new to its predecessor's heartbeats, which costs as much as one more machine. */
+        uint64_t revived_at = simulation->exclusions->machines[subject].revived_at;
+        if (revived_at > since &&
+            simulation->now <= revived_at + time_to_exclude(simulation, viewer, view.beyond + 1)) {
+            *judged_at = 0;
+            continue;
+        }
         checker_note_active(simulation->checker, INVARIANT_EXCLUSIONS);
         if (!pair_of(simulation, viewer->number, subject)->excluded)
             violate(simulation, viewer->number, subject,
@@ -392,6 +401,10 @@ static void check_member(struct simulation *simulation, const struct machine *vi
     struct pair *pair = pair_of(simulation, viewer->number, subject);
     uint64_t now = machine_now(simulation, viewer);
     check_duration(simulation, viewer, subject);
+    if (pair->has_failed && view->status == STATUS_ALIVE &&
+        is_beyond(simulation, viewer->number, subject))
+        simulation->exclusions->machines[subject].revived_at = simulation->now;
+    pair->has_failed = view->status == STATUS_FAILED;
     /* The status "leaving" only hides a verdict, which shows again if the leave is refuted. It has to
      * be judged when it is made, while its cause is recent. */
     bool is_hidden = view->status == STATUS_LEAVING;

@@ -10,7 +10,8 @@
  *              the setting excludes those that it cannot reach: within failover_time and a few
  *              round trips for one machine, and a probe timeout later for each further one. Exempt
  *              are a member that has lost all of its peers, and one whose three alerts may have
- *              been lost.
+ *              been lost. A failure ends an exclusion, so the time starts over for a member that
+ *              gets a refutation through a one-way block.
  *   hold-down  An exclusion that recurs lasts at least the shortest hold-down.
  *   temporary  An exclusion ends soon after its cause, or after the longest hold-down if it
  *              recurred.
