@@ -178,6 +178,7 @@ static void member_joined(struct serf *serf, uint32_t member, struct atom *ident
     reconnect_member_joined(serf, member);
     seed_members_member_joined(serf, member);
     members_handle_join(serf, member, identity);
+    intents_member_joined(serf, member);
     collectors_member_joined(serf, member);
     direct_query_announce_clock(serf);
     unsent_events_member_joined(serf);

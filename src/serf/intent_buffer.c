@@ -102,13 +102,27 @@ bool intent_buffer_add(struct serf *serf, struct span name, uint64_t ltime, bool
     return is_new;
 }
 
-bool intent_buffer_has_leave(const struct serf *serf, struct span name)
+static struct buffered_intent *find_leave(const struct serf *serf, struct span name)
 {
     if (serf->intent_buffer.count == 0)
-        return false;
+        return NULL;
     uint32_t hash = identity_hash_name(serf->core.pool, name);
     uint32_t slot = hash_index_find(&serf->intent_buffer.index, hash, &name);
-    return slot != HASH_INDEX_NONE && serf->intent_buffer.slots[slot].leave;
+    if (slot == HASH_INDEX_NONE || !serf->intent_buffer.slots[slot].leave)
+        return NULL;
+    return &serf->intent_buffer.slots[slot];
+}
+
+bool intent_buffer_has_leave(const struct serf *serf, struct span name)
+{
+    return find_leave(serf, name) != NULL;
+}
+
+void intent_buffer_renew_leave(struct serf *serf, struct span name)
+{
+    struct buffered_intent *leave = find_leave(serf, name);
+    if (leave)
+        leave->received = serf->core.now;
 }
 
 void intent_buffer_apply(struct serf *serf, uint32_t member)

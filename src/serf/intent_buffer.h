@@ -30,6 +30,9 @@ bool intent_buffer_add(struct serf *serf, struct span name, uint64_t ltime, bool
 /* Returns whether the buffered intent about a name is a leave. */
 bool intent_buffer_has_leave(const struct serf *serf, struct span name);
 
+/* Postpones the expiry of the buffered leave about a name, if there is one. */
+void intent_buffer_renew_leave(struct serf *serf, struct span name);
+
 /* Applies the buffered intent, if any, to a member that has just become known. */
 void intent_buffer_apply(struct serf *serf, uint32_t member);
 

@@ -7,7 +7,10 @@
  *
  * Join intents also announce restarts. A member that is back before it is declared failed looks to
  * its peers as if it had never been away, so only the member itself can tell: the first state that
- * it receives already lists its name. */
+ * it receives already lists its name.
+ *
+ * Among HashiCorp Serf agents and cserf releases before 0.13.0, the time of a leave drifts: each
+ * push/pull adds one to it. A peer can thus hold a leave that is later than our clock. */
 #ifndef SERF_INTENTS_H
 #define SERF_INTENTS_H
 
@@ -23,7 +26,7 @@ struct intents {
     uint64_t restart;         /* the Lamport time at which a restart was announced; 0 if none */
     uint64_t restart_time;    /* the core's clock at that moment */
 
-    struct timer challenge_timer; /* armed for a few seconds after a local force-leave */
+    struct timer challenge_timer; /* armed for a few seconds after a leave that may be refuted */
     uint32_t challenge_rounds;    /* how many more times it fires */
 };
 
@@ -31,6 +34,12 @@ struct intents {
  * rebroadcast. `in_state` means that it was derived from a push/pull state. */
 bool intents_handle_join(struct serf *serf, const struct join_intent *intent, bool in_state);
 bool intents_handle_leave(struct serf *serf, const struct leave_intent *intent);
+
+/* Applies an entry of a state's LeftMembers, with the time that the state lists for it. */
+void intents_handle_listed_leave(struct serf *serf, struct span name, uint64_t listed_ltime);
+
+/* Advances the clock far enough that the next intent overtakes a leave whose time has drifted. */
+void intents_skip_drift(struct serf *serf);
 
 /* Gossips a new join intent for the local member. The encoded message stays in serf->scratch. */
 void intents_broadcast_join(struct serf *serf);
@@ -59,11 +68,14 @@ uint64_t intents_status_ltime(const struct serf *serf, uint32_t member);
  * unknown and its buffered intent is a leave. */
 bool intents_say_left(void *context, struct span name);
 
-/* Challenges a member if it is listed as leaving but is still up, by sending it a fresh leave
+/* A member that is listed as leaving but is still up can be challenged, by sending it a fresh leave
  * intent about itself. A member that is staying refutes the intent, and one that really is leaving
  * does not. Without this, a member that never received the original intent would be listed as
- * leaving forever, as happens in HashiCorp Serf. */
-void intents_challenge(struct serf *serf, struct span name);
+ * leaving forever, as happens in HashiCorp Serf.
+ *
+ * This function challenges a member that has just joined, if a buffered leave has made it leaving.
+ * That leave may be a previous instance's, with a time that has drifted past the new join intent. */
+void intents_member_joined(struct serf *serf, uint32_t member);
 
 /* Challenges each such member, with a probability that keeps the cluster's total at a few
  * challenges per call. Called at every reap interval. */

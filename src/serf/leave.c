@@ -245,14 +245,12 @@ static void warn_about_target(struct serf *serf, struct span name)
 }
 
 /* Advances the clock past the time that others may hold for a member that has left, even if this
- * member has already reaped it. Every push/pull adds one to that time (Serf specification, section
- * 9), and an intent that is not newer is ignored. */
+ * member has already reaped it. */
 static void skip_push_pull_increments(struct serf *serf, struct span name)
 {
-    enum { UNSEEN_PUSH_PULLS = 1000 }; /* increments that this member may have missed */
     struct member_view member;
     if (!serf_find_member(serf, name, &member) || member.status == STATUS_LEFT)
-        lamport_witness(&serf->clocks.member, serf->clocks.member + UNSEEN_PUSH_PULLS);
+        intents_skip_drift(serf);
 }
 
 /* Advances the clock past the time that is stored for the member. That time may come from a

@@ -308,3 +308,86 @@ TEST(leave_intent_of_a_previous_instance_is_applied_only_once)
     assert_int_equal(status_of(node, "m2"), STATUS_ALIVE);
     serf_node_free(node);
 }
+
+/* --- members that return --- */
+
+static uint64_t member_clock(const struct serf_node *node)
+{
+    struct serf_stats stats;
+    serf_stats(node->serf, &stats);
+    return stats.member_time;
+}
+
+static void receive_listed_leave(struct serf_node *node, const char *name, uint64_t ltime)
+{
+    serf_node_receive_state(
+        node, &(struct remote_state){.clock = ltime + 1, .left = name, .left_ltime = ltime});
+}
+
+TEST(push_pull_does_not_raise_the_time_of_a_known_leave)
+{
+    struct serf_node *node = serf_node_with_peers(4);
+    serf_node_receive_leave(node, "m2", 9, false);
+    serf_node_receive_dead(node, 2, 1, 2);
+    receive_listed_leave(node, "m2", 9);
+    assert_int_equal(member_clock(node), 10);
+    /* A later leave, whose join this member has missed, still replaces it. */
+    receive_listed_leave(node, "m2", 20);
+    uint32_t member = member_table_find(&node->serf->core.table, span_text("m2"));
+    assert_int_equal(intents_status_ltime(node->serf, member), 20);
+    serf_node_free(node);
+}
+
+TEST(member_that_joins_after_a_buffered_leave_is_challenged_until_it_refutes)
+{
+    struct serf_node *node = serf_node_with_peers(4);
+    receive_listed_leave(node, "m5", 30);
+    serf_node_receive_join(node, "m5", 25);
+    serf_node_receive_alive(node, 5, 1);
+    assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "m5"), 1);
+    serf_node_run(node, SECONDS(3) / 2);
+    assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "m5"), 2);
+    assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->to, 5);
+    assert_int_equal(status_of(node, "m5"), STATUS_LEAVING); /* It may really be leaving. */
+    serf_node_receive_join(node, "m5", serf_node_last_sent(node, SERF_LEAVE)->ltime + 1);
+    assert_int_equal(status_of(node, "m5"), STATUS_ALIVE);
+    serf_node_run(node, SECONDS(10));
+    assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "m5"), 2);
+    serf_node_free(node);
+}
+
+TEST(member_whose_join_intent_has_replaced_its_leave_is_not_challenged)
+{
+    struct serf_node *node = serf_node_with_peers(4);
+    receive_listed_leave(node, "m5", 30);
+    serf_node_receive_join(node, "m5", 32);
+    serf_node_receive_alive(node, 5, 1);
+    serf_node_run(node, SECONDS(10));
+    assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, NULL), 0);
+    assert_int_equal(member_clock(node), 33);
+    serf_node_free(node);
+}
+
+TEST(returning_member_overtakes_copies_of_its_leave_that_have_drifted)
+{
+    struct serf_node *node = serf_node_with_peers(4);
+    receive_listed_leave(node, "m1", 30);
+    assert_true(serf_node_last_sent(node, SERF_JOIN)->ltime > 500);
+    uint64_t clock = member_clock(node);
+    receive_listed_leave(node, "m1", 500);
+    assert_int_equal(member_clock(node), clock);
+    serf_node_free(node);
+}
+
+TEST(buffered_leave_lasts_as_long_as_peers_list_it)
+{
+    struct serf_node *node = serf_node_with_peers(4);
+    for (int i = 0; i < 3; i++) {
+        receive_listed_leave(node, "m5", 30);
+        serf_node_run(node, SECONDS(200));
+        assert_true(intents_say_left(node->serf, span_text("m5")));
+    }
+    serf_node_run(node, SECONDS(200));
+    assert_false(intents_say_left(node->serf, span_text("m5")));
+    serf_node_free(node);
+}
