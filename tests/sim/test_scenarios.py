@@ -18,6 +18,7 @@ from sim import engine, measurements  # noqa: E402
 from sim.batch import Batch  # noqa: E402
 from sim.engine import Failure  # noqa: E402
 from sim.random_scenario import random_scenario  # noqa: E402
+from sim.routine_scenario import routine_scenario  # noqa: E402
 from sim.scenario import scenario_of  # noqa: E402
 
 SECOND = 10**9
@@ -97,6 +98,13 @@ def test_random_scenarios_parse_and_depend_only_on_their_seed():
         scenario_of("random", text)
 
 
+def test_routine_lives_parse_and_depend_only_on_their_seed():
+    texts = [routine_scenario(seed) for seed in range(100)]
+    assert texts[7] == routine_scenario(7) and len({text.partition("\n")[2] for text in texts}) == 100
+    for text in texts:
+        scenario_of("routine", text)
+
+
 # --- runs ---
 
 
@@ -111,6 +119,18 @@ def player(tmp_path):
         assert found["invariant"] == violation, found
         return result
     return play
+
+
+def test_a_running_member_that_stays_listed_as_leaving_is_a_violation_in_any_scenario(play):
+    missed = "members 10\nat 0s start all over 2s\nat 20s block all to 7\nat 20100ms force-leave 7\nat 23s heal\nrun 200s"
+    assert "stale leaving" in play(missed)["active"]
+    play(missed, "--without", "leave-challenge", violation="stale leaving")
+
+
+def test_a_late_return_is_a_violation(play):
+    restart = "members 5\nat 0s start all over 2s\nat 20s restart 5 gracefully after 5s join 1\nrun 40s\nexpect returns within "
+    assert "return" in play(restart + "3s")["active"]
+    play(restart + "1ms", violation="return")
 
 
 def test_members_agree_on_the_form_of_large_tags_while_serf_agents_come_and_go(play):

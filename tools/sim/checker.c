@@ -24,6 +24,8 @@ const char *invariant_name(enum invariant invariant)
         [INVARIANT_LEAVE_KNOWN] = "leave known",
         [INVARIANT_RESURRECTION] = "resurrection",
         [INVARIANT_OLD_LEAVE] = "old leave",
+        [INVARIANT_STALE_LEAVING] = "stale leaving",
+        [INVARIANT_RETURN] = "return",
         [INVARIANT_MONOTONIC_CLOCKS] = "going back",
         [INVARIANT_DELIVERED_TWICE] = "delivered twice",
         [INVARIANT_QUEUE_LIMIT] = "queue limit",
@@ -554,7 +556,7 @@ void checker_compare(struct checker *checker, uint64_t now, uint32_t viewer, uin
         truth_of(checker, subject) == TRUTH_RUNNING)
         checker_violate(checker, INVARIANT_EXPECTATION, now, viewer, subject,
                         "a running member is still listed as leaving at the end of the run");
-    /* The status "leaving" has no event, so it counts as alive. */
+    /* The status "leaving" has no event, so it counts as alive here. listings.c judges it. */
     if (status == STATUS_LEAVING)
         status = STATUS_ALIVE;
     /* Neither is there an event for a member that failed before this process joined. */

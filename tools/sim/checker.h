@@ -21,6 +21,8 @@
  *   old leave        A member that has seen a leaver return on a healthy network does not declare it
  *                    left while it runs and the network stays healthy, once the gossip about the
  *                    previous instance has had time to spread.
+ *   stale leaving    No running member stays listed as leaving (listings.h).
+ *   return           A restarted member is alive on every member in time (listings.h).
  *   going back       The incarnation and Lamport clocks of an instance never decrease.
  *   delivered twice  No event or query reaches an instance twice.
  *   queue limit      Every queue and table of an instance stays within its limit.
@@ -167,6 +169,8 @@ enum invariant {
     INVARIANT_LEAVE_KNOWN,
     INVARIANT_RESURRECTION,
     INVARIANT_OLD_LEAVE,
+    INVARIANT_STALE_LEAVING,
+    INVARIANT_RETURN,
     INVARIANT_MONOTONIC_CLOCKS,
     INVARIANT_DELIVERED_TWICE,
     INVARIANT_QUEUE_LIMIT,

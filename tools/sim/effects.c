@@ -281,6 +281,7 @@ void machine_drain(struct simulation *simulation, struct machine *machine)
     check_core(simulation, machine);
     resets_check(simulation, machine->number);
     exclusions_check(simulation, machine);
+    listings_check(simulation, machine);
     serf_stats(machine->serf, &stats);
     if (!machine->foreign)
         checker_stats(simulation->checker, simulation->now, machine->number, &stats);

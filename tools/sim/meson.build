@@ -7,6 +7,7 @@ sim_sources = files(
   'exclusions.c',
   'guarantee.c',
   'links.c',
+  'listings.c',
   'machine.c',
   'mechanisms.c',
   'past.c',

@@ -37,6 +37,7 @@ static const struct value scenario_values[] = {
     VALUE(scenario, reconnect_timeout),
     VALUE(scenario, crash_bound),
     VALUE(scenario, healing_bound),
+    VALUE(scenario, return_deadline),
     VALUE(scenario, settle_bound),
     VALUE(scenario, event_deadline),
     VALUE(scenario, update_deadline),

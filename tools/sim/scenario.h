@@ -119,6 +119,7 @@ struct scenario {
     uint64_t reconnect_timeout; /* likewise */
     struct link link;
     uint64_t crash_bound, healing_bound, settle_bound; /* 0 for the computed bound */
+    uint64_t return_deadline;                          /* see listings.h; 0 for no limit */
     const json_t *swim;  /* borrowed; overrides of the profile, or NULL */
     const char *without; /* borrowed; the name of a mechanism to disable, or NULL */
     const char *tags;    /* borrowed; see struct simulation */

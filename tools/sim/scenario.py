@@ -204,9 +204,12 @@ class Reader:
             return {f"expect_{word}": self.want(word) and self.share() for word in ("median", "most")}
         if self.take("updates"):
             return {"update_deadline": self.want("within") and self.positive_duration()}
+        if self.take("returns"):
+            return {"return_deadline": self.want("within") and self.positive_duration()}
         if word := self.take("guarantee", "resets"):
             return {f"expect_{word}": True}
-        self.take("no") or self.expected('"no failures", "events", "updates", "guarantee", "resets", "answers" or "coordinates"')
+        self.take("no") or self.expected(
+            '"no failures", "events", "updates", "returns", "guarantee", "resets", "answers" or "coordinates"')
         word = self.take("failures", "suspicions", "resurrections", "leaving") or self.expected(
             '"failures", "suspicions", "resurrections" or "leaving"')
         return {f"expect_no_{word}": True}

@@ -161,6 +161,10 @@ struct machine {
     struct stream_end *ends;   /* the same as a list, for a deterministic close order */
 
     struct buffer snapshot; /* the snapshot for the next start; may be empty */
+
+    /* Owned, or NULL. By running member, since when the process has listed it as leaving, or 0. */
+    uint64_t *leaving_since;
+    uint64_t list_read_at; /* when listings_check last updated those times */
 };
 
 /* Writes the name of a member, such as "m00042" for number 41. */

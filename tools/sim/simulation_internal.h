@@ -4,6 +4,7 @@
 
 #include "exclusions.h"
 #include "guarantee.h"
+#include "listings.h"
 #include "resets.h"
 #include "simulation.h"
 
