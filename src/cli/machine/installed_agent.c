@@ -8,6 +8,7 @@
 
 #include <glob.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define STANDARD_INPUT "/dev/stdin"
 
@@ -83,6 +84,19 @@ static bool run_steps(bool (*steps)(struct setup *setup), struct setup *setup)
     return steps(setup);
 }
 
+/* An undo that has failed can leave the new configuration, or none. */
+static void warn_about_open_agent(bool has_changed, struct buffer *error)
+{
+    if (has_changed && access(DEFAULT_FILE, F_OK) == 0)
+        buffer_append_text(error, "\nWarning: the agent had neither a key nor a bind address, so "
+                                  "any machine could join it. It now listens only on loopback.");
+    else if (access(CLUSTER_FILE, F_OK) != 0)
+        buffer_append_text(
+            error, "\nWarning: the agent has neither a key nor a bind address, so any machine "
+                   "can join it while it runs. Until this command succeeds, keep it stopped "
+                   "with \"sudo systemctl disable --now serf\".");
+}
+
 bool setup_perform(bool (*steps)(struct setup *setup), const struct setup_options *options,
                    struct buffer *error)
 {
@@ -98,14 +112,7 @@ bool setup_perform(bool (*steps)(struct setup *setup), const struct setup_option
     if (good)
         put_lines(stdout, buffer_span(&setup.report));
     if (!good && setup.is_open)
-        buffer_append_text(error, has_changed ? "\nWarning: the agent had neither a key nor a bind "
-                                                "address, so any machine could join "
-                                                "it. It now listens only on loopback."
-                                              : "\nWarning: the agent has neither a key nor a bind "
-                                                "address, so any machine can join it "
-                                                "while it runs. Until this command succeeds, keep "
-                                                "it stopped with \"sudo systemctl "
-                                                "disable --now serf\".");
+        warn_about_open_agent(has_changed, error);
     rpc_client_free(setup.client);
     member_list_fini(&setup.members);
     json_decref(setup.check);

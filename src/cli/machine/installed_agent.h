@@ -10,6 +10,9 @@
 
 #include <jansson.h>
 
+/* Keeps an agent that has no other configuration on loopback. */
+#define DEFAULT_FILE CONFIG_DIRECTORY "/cserf-default.json"
+
 struct setup {
     const struct setup_options *options;
     struct machine_change change;

@@ -17,6 +17,7 @@
 
 #define COPY_OF(path) FORMATTED(SETUP_COPIES "%s", path)
 #define LOCK_FILE     "/run/serf-setup.lock"
+#define REPEAT        "Fix the cause, and repeat this command."
 
 /* --- files --- */
 
@@ -312,24 +313,34 @@ static enum undo_stage undo_stage_of(const struct planned_file *file)
     return file->before.mode ? UNDO_WRITES : UNDO_REMOVALS;
 }
 
+/* Stops at the first failure, because each step is safe only after the earlier ones. If a full disk
+ * keeps the old configuration from returning, removing the new one would leave the agent open. */
+static bool restore_files(struct machine_change *change, struct buffer *problem)
+{
+    for (enum undo_stage stage = 0; stage < UNDO_STAGES; stage++)
+        for (size_t i = change->file_count; i-- > 0;) {
+            struct planned_file *file = &change->files[i];
+            if (!file->is_applied || undo_stage_of(file) != stage)
+                continue;
+            if (!file_state_write(file->path, &file->before, problem))
+                return false;
+        }
+    return true;
+}
+
 static void undo(struct machine_change *change)
 {
     BUFFER(problems, SYSTEM_OUTPUT_SIZE_MAX);
     if (!change_has_effects(change))
         return;
-    for (enum undo_stage stage = 0; stage < UNDO_STAGES; stage++)
-        for (size_t i = change->file_count; i-- > 0;) {
-            struct planned_file *file = &change->files[i];
-            if (file->is_applied && undo_stage_of(file) == stage &&
-                !file_state_write(file->path, &file->before, &problems))
-                buffer_append_u8(&problems, '\n');
-        }
+    if (!restore_files(change, &problems))
+        buffer_append_u8(&problems, '\n');
     system_succeeds("systemctl daemon-reload");
     for (size_t i = change->undo_commands.count; i-- > 0;)
         if (!system_run(change->undo_commands.values[i], &problems))
             buffer_append_u8(&problems, '\n');
     buffer_printf(change->error, "\n%s%s", buffer_text(&problems),
-                  problems.size > 0 ? "Some changes could not be undone."
+                  problems.size > 0 ? "Some changes could not be undone. " REPEAT
                                     : "All changes have been undone.");
 }
 

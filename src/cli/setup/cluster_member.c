@@ -7,11 +7,11 @@
 #include "json_writer.h"
 #include "saved_text.h"
 
+#include <errno.h>
 #include <unistd.h>
 
 #define SANDBOX_FILE   "/etc/systemd/system/serf.service.d/sandbox.conf"
 #define SANDBOX_TARGET "/share/cserf/sandbox.conf" /* under the prefix */
-#define DEFAULT_FILE   CONFIG_DIRECTORY "/cserf-default.json"
 #define LOOPBACK       "127.0.0.1:7946"
 #define STOP_FIRST     "run \"sudo systemctl disable --now serf\" so that it cannot start without a key"
 
@@ -201,6 +201,17 @@ static bool plan_files(struct setup *setup, const json_t *settings)
 
 /* --- the agent --- */
 
+/* On a full disk, an undo can leave neither file, and the agent must not be started then. */
+#define IF_CONFIGURED(command)                                                                     \
+    "if [ -e " DEFAULT_FILE " ] || [ -e " CLUSTER_FILE " ]; then " command "; fi"
+
+static bool fall_back_on_loopback(struct machine_change *change)
+{
+    if (!change_plan_fallback(change, DEFAULT_FILE, "{\"bind\": \"" LOOPBACK "\"}\n"))
+        return false;
+    return change_run(change, NULL, IF_CONFIGURED("systemctl try-restart serf.service"));
+}
+
 /* A running agent could write its stamps back. */
 static bool prepare_to_drop_stamps(struct setup *setup)
 {
@@ -210,13 +221,14 @@ static bool prepare_to_drop_stamps(struct setup *setup)
     if (!system_succeeds("systemctl is-active serf.service"))
         return true;
     return change_run(&setup->change, "systemctl stop serf.service",
-                      "systemctl start serf.service");
+                      setup->is_open ? IF_CONFIGURED("systemctl start serf.service")
+                                     : "systemctl start serf.service");
 }
 
 static bool write_files(struct setup *setup, const json_t *settings, const struct join_token *token,
                         struct span cluster)
 {
-    bool needs_key = access(KEYRING_FILE, F_OK) != 0;
+    bool needs_key = access(KEYRING_FILE, F_OK) != 0 && errno == ENOENT;
     size_t planned = setup->change.file_count;
     if (!installed_agent_create_user(setup))
         return false;
@@ -227,8 +239,7 @@ static bool write_files(struct setup *setup, const json_t *settings, const struc
         return false;
     if (!plan_files(setup, settings))
         return false;
-    if (setup->is_open &&
-        !change_plan_fallback(&setup->change, DEFAULT_FILE, "{\"bind\": \"" LOOPBACK "\"}\n"))
+    if (setup->is_open && !fall_back_on_loopback(&setup->change))
         return false;
     if (drops_stamps && !prepare_to_drop_stamps(setup))
         return false;
