@@ -26,6 +26,10 @@
     "# At shutdown, drain this machine before any container stops.\n[Unit]\nBefore=" DRAIN_UNIT    \
     " podman-restart.service\n"
 
+#define MAINT(setup, name, options)                                                                \
+    FORMATTED("%s/bin/serf maint -rpc-addr=" AGENT_ADDRESS " -service=%s %s", (setup)->prefix,     \
+              name, options)
+
 #define FIRST_RESULT_NS (30 * NANOSECONDS_PER_S)
 #define DRAIN_NS        (5 * NANOSECONDS_PER_S)
 
@@ -206,20 +210,35 @@ static bool end_drain(struct setup *setup, const char *name, const char *command
     return true;
 }
 
+static bool is_drain(const json_t *maintenance)
+{
+    return strcmp(local_services_text(maintenance, "reason"), RPC_MAINTENANCE_TERMINATING) == 0;
+}
+
+/* A removal that was killed may have left its drain, which would apply to the next such service. */
+static bool remove_unpublished(struct setup *setup, const char *name)
+{
+    if (!change_apply(&setup->change))
+        return false;
+    if (!setup->self)
+        return true;
+    SCOPED(json_decrefp) json_t *report = local_services_fetch(setup->client, IGNORED_ERROR);
+    const json_t *entry = local_services_maintenance(report, name);
+    if (!entry || !is_drain(entry))
+        return true;
+    return end_drain(setup, name, MAINT(setup, name, "-disable"));
+}
+
 static bool remove_drained(struct setup *setup, const char *name)
 {
     struct machine_change *change = &setup->change;
     SCOPED(json_decrefp) json_t *report = local_services_fetch(setup->client, setup->error);
     const json_t *entry = local_services_maintenance(report, name);
-    const char *maint =
-        FORMATTED("%s/bin/serf maint -rpc-addr=" AGENT_ADDRESS " -service=%s", setup->prefix, name);
     /* An operator's maintenance stays, as it does when any other service is removed. */
-    bool is_operators =
-        entry && strcmp(local_services_text(entry, "reason"), RPC_MAINTENANCE_TERMINATING) != 0;
-    const char *end = is_operators ? NULL : FORMATTED("%s -disable", maint);
+    const char *end = entry && !is_drain(entry) ? NULL : MAINT(setup, name, "-disable");
     printf("Draining %s\n", name);
     if (!report ||
-        !change_run(change, FORMATTED("%s -enable -reason=" RPC_MAINTENANCE_TERMINATING, maint),
+        !change_run(change, MAINT(setup, name, "-enable -reason=" RPC_MAINTENANCE_TERMINATING),
                     end))
         return false;
     for (uint64_t deadline = loop_now() + DRAIN_NS; change_pause(deadline);)
@@ -265,7 +284,7 @@ bool declared_service_apply_removal(struct setup *setup, const char *path, const
     bool is_published = setup->self && is_declared(setup, name);
     if (is_published && !remove_drained(setup, name))
         return false;
-    if (!is_published && !change_apply(change))
+    if (!is_published && !remove_unpublished(setup, name))
         return false;
     return !is_last || change_disable_unit(change, DRAIN_UNIT);
 }

@@ -1,6 +1,7 @@
 /* Inspects serf.service and talks to its agent (see installed_agent.h). */
 #include "installed_agent.h"
 
+#include "file_sync.h"
 #include "files.h"
 #include "json_output.h"
 #include "json_tree.h"
@@ -57,6 +58,40 @@ static bool inspect_installation(struct setup *setup)
     return true;
 }
 
+/* tar syncs nothing. This comes before any change, because after a power cut, an enabled agent could
+ * otherwise find its program empty, or run with an empty sandbox. */
+static bool sync_installation(struct setup *setup)
+{
+    static const char *const patterns[] = {
+        "bin/serf",
+        "lib/systemd/system/serf*",
+        "share/cserf",
+        "share/doc/cserf",
+        "share/man/man[158]/serf*",
+        "share/bash-completion/completions/serf",
+        "share/fish/vendor_completions.d/serf.fish",
+        "share/zsh/*/_serf",
+    };
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+        if (!file_sync_matches(FORMATTED("%s/%s", setup->prefix, patterns[i]), setup->error))
+            return false;
+    return file_sync(STATE_DIRECTORY, setup->error); /* with the key of a setup that was killed */
+}
+
+/* These may be just as new, and an empty one would keep the agent or the proxy from starting, or let
+ * a deploy succeed without installing anything. They can be on any kind of file system, and are not
+ * setup's, so a failure is no error. */
+static void sync_users_files(const struct setup_options *options)
+{
+    file_sync_matches(CONFIG_DIRECTORY "/*.json", IGNORED_ERROR);
+    if (options->script)
+        file_sync(options->script, IGNORED_ERROR);
+    if (options->proxy.certificate) {
+        file_sync(options->proxy.certificate, IGNORED_ERROR);
+        file_sync(FORMATTED("%s.key", options->proxy.certificate), IGNORED_ERROR);
+    }
+}
+
 bool installed_agent_create_user(struct setup *setup)
 {
     if (!setup->has_user) {
@@ -81,6 +116,11 @@ static bool run_steps(bool (*steps)(struct setup *setup), struct setup *setup)
         return false;
     if (!inspect_installation(setup))
         return false;
+    if (!setup->options->print) {
+        if (!sync_installation(setup))
+            return false;
+        sync_users_files(setup->options);
+    }
     return steps(setup);
 }
 

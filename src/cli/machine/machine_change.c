@@ -1,9 +1,10 @@
 /* Plans, applies and undoes changes to files and systemd units (see machine_change.h). */
 #include "machine_change.h"
 
-#include "default_agent.h"
+#include "file_sync.h"
 #include "files.h"
 #include "loop.h"
+#include "setup_copies.h"
 #include "stop_signals.h"
 
 #include <assert.h>
@@ -15,81 +16,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define COPY_OF(path) FORMATTED(SETUP_COPIES "%s", path)
-#define LOCK_FILE     "/run/serf-setup.lock"
-#define REPEAT        "Fix the cause, and repeat this command."
-
-/* --- files --- */
-
-bool file_state_read(const char *path, struct file_state *state, struct buffer *error)
-{
-    struct stat status = {0};
-    char target[PATH_MAX];
-    int file = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    bool good = (file < 0 ? errno == ENOENT : fstat(file, &status) == 0) ||
-                buffer_refuse(error, "open %s: %s", path, strerror(errno));
-    *state = (struct file_state){
-        status.st_mode, status.st_uid, status.st_gid, {.maximum = CHANGE_FILE_SIZE_MAX}};
-    if (S_ISREG(state->mode))
-        good = file_read(FORMATTED("/proc/self/fd/%d", file), &state->contents, error) ||
-               buffer_introduce(error, 0, "cannot read %s: ", path);
-    ssize_t size = S_ISLNK(state->mode) ? readlinkat(file, "", target, sizeof target) : 0;
-    if (size > 0)
-        buffer_append(&state->contents, target, (size_t)size);
-    if (file >= 0)
-        close(file);
-    return good;
-}
-
-void file_state_fini(struct file_state *state)
-{
-    buffer_wipe(&state->contents);
-}
-
-static bool has_contents(const struct file_state *state, mode_t mode, struct span contents)
-{
-    return (state->mode & S_IFMT) == (mode & S_IFMT) &&
-           span_equal(buffer_span(&state->contents), contents);
-}
-
-static bool replace_file(const char *path, const struct file_state *state)
-{
-    char temporary[FORMATTED_SIZE];
-    format_into(temporary, "%s.XXXXXX", path);
-    int file = mkostemp(temporary, O_CLOEXEC);
-    if (file < 0)
-        return false;
-    bool good = descriptor_write(file, buffer_span(&state->contents)) &&
-                fchown(file, state->owner, state->group) == 0 &&
-                fchmod(file, state->mode & 0777) == 0 && fsync(file) == 0 &&
-                rename(temporary, path) == 0;
-    int problem = errno;
-    close(file);
-    if (!good)
-        unlink(temporary);
-    errno = problem;
-    return good;
-}
-
-static bool file_state_write(const char *path, struct file_state *state, struct buffer *error)
-{
-    char directory[FORMATTED_SIZE] = "/";
-    for (const char *slash = path; (slash = strchr(slash + 1, '/'));) {
-        format_into(directory, "%.*s", (int)(slash - path), path);
-        if (state->mode)
-            mkdir(directory, 0755);
-    }
-    bool good =
-        S_ISREG(state->mode) ? replace_file(path, state) : unlink(path) == 0 || errno == ENOENT;
-    if (!good || (S_ISLNK(state->mode) && symlink(buffer_text(&state->contents), path) != 0))
-        return buffer_refuse(error, "cannot change %s: %s", path, strerror(errno));
-    int parent = open(directory, O_DIRECTORY | O_CLOEXEC);
-    if (parent >= 0) {
-        fsync(parent);
-        close(parent);
-    }
-    return true;
-}
+#define LOCK_FILE "/run/serf-setup.lock"
+#define REPEAT    "Fix the cause, and repeat this command."
 
 /* --- the plan --- */
 
@@ -101,17 +29,22 @@ static size_t index_of(const struct machine_change *change, const char *path)
     return i;
 }
 
+bool change_is_unfinished(const char *path)
+{
+    return copies_count_staged(path) > 0;
+}
+
 bool change_has_copy(const char *path)
 {
-    return lstat(COPY_OF(path), &(struct stat){0}) == 0;
+    return copy_exists(path) || change_is_unfinished(path);
 }
 
 bool change_is_users_file(const char *path)
 {
-    SCOPED(file_state_fini) struct file_state current = {0}, copy = {0};
+    SCOPED(file_state_fini) struct file_state current = {0};
+    bool is_ours;
     return file_state_read(path, &current, IGNORED_ERROR) && current.mode &&
-           file_state_read(COPY_OF(path), &copy, IGNORED_ERROR) &&
-           !has_contents(&current, copy.mode, buffer_span(&copy.contents));
+           copies_contain(path, &current, &is_ours, IGNORED_ERROR) && !is_ours;
 }
 
 bool change_has_effects(const struct machine_change *change)
@@ -163,27 +96,43 @@ bool change_plan(struct machine_change *change, const char *path, const char *te
                  gid_t group)
 {
     SCOPED(file_state_fini) struct file_state current = {0}, copy = {0};
-    if (!file_state_read(path, &current, change->error) ||
-        !file_state_read(COPY_OF(path), &copy, change->error))
+    bool equals_a_copy;
+    if (!file_state_read(path, &current, change->error) || !copy_read(path, &copy, change->error) ||
+        !copies_contain(path, &current, &equals_a_copy, change->error))
         return false;
-    bool is_current = has_contents(&current, text ? mode : 0, span_text(text));
-    bool is_repeated = has_contents(&copy, text ? mode : 0, span_text(text));
-    bool is_ours = !current.mode || change_is_planned(change, path) ||
-                   has_contents(&current, copy.mode, buffer_span(&copy.contents));
-    if (is_current && is_repeated)
+    bool is_current = file_state_has(&current, text ? mode : 0, span_text(text));
+    bool is_repeated = file_state_has(&copy, text ? mode : 0, span_text(text));
+    bool is_ours = !current.mode || change_is_planned(change, path) || equals_a_copy;
+    if (is_current && is_repeated && !change_is_unfinished(path))
         return true;
     if (!is_ours && is_repeated && text) {
         printf("Kept %s, which has been edited\n", path);
         return true;
     }
     if (!is_ours && !is_current)
-        return buffer_refuse(change->error,
-                             "%s %s, so it stays as it is; %sdelete it and repeat this command",
-                             path, copy.mode ? "has been edited" : "was not written by serf setup",
-                             text ? "make the change there, or " : "");
+        return buffer_refuse(
+            change->error, "%s %s, so it stays as it is; %sdelete it and repeat this command", path,
+            change_has_copy(path) ? "has been edited" : "was not written by serf setup",
+            text ? "make the change there, or " : "");
     bool good = change_plan_unrecorded(change, path, text, mode, 0, group);
     change->files[change->file_count - 1].has_copy = true;
     return good;
+}
+
+/* This precedes every other step, so a disk that is already full fails the change before anything
+ * has been stopped or replaced. */
+static bool stage_copies(struct machine_change *change)
+{
+    for (size_t i = 0; i < change->file_count; i++) {
+        struct planned_file *file = &change->files[i];
+        if (!file->has_copy || !file->after.mode || file->is_staged)
+            continue;
+        file->is_staged = true;
+        file->staged_before = copies_count_staged(file->path);
+        if (!copy_stage(file->path, &file->after, change->error))
+            return false;
+    }
+    return true;
 }
 
 static bool apply_file(struct machine_change *change, size_t index)
@@ -194,7 +143,7 @@ static bool apply_file(struct machine_change *change, size_t index)
                                                    : "Wrote";
     if (file->is_applied)
         return true;
-    if (!has_contents(&file->before, file->after.mode, buffer_span(&file->after.contents))) {
+    if (!file_state_equal(&file->before, &file->after)) {
         if (stop_signal || !file_state_write(file->path, &file->after, change->error))
             return false;
         bool is_named = change->files[index_of(change, file->path)].is_applied;
@@ -202,6 +151,8 @@ static bool apply_file(struct machine_change *change, size_t index)
         if (!is_named)
             printf("%s %s\n", verb, file->path);
     }
+    if (!file_sync(file->path, change->error))
+        return false;
     return !span_starts_with(span_text(file->path), "/etc/systemd/") ||
            change_run(change, "systemctl daemon-reload", NULL);
 }
@@ -209,6 +160,8 @@ static bool apply_file(struct machine_change *change, size_t index)
 /* Removals come last. A power cut must not leave the agent unconfigured, and so open to any machine. */
 bool change_apply(struct machine_change *change)
 {
+    if (!stage_copies(change))
+        return false;
     for (int removing = 0; removing <= 1; removing++)
         for (size_t i = 0; i < change->file_count; i++)
             if ((change->files[i].after.mode == 0) == removing && !apply_file(change, i))
@@ -222,6 +175,8 @@ bool change_run(struct machine_change *change, const char *command, const char *
 {
     fflush(stdout);
     if (stop_signal)
+        return false;
+    if (!stage_copies(change))
         return false;
     if (undo && !text_list_append(&change->undo_commands, span_text(undo)))
         return buffer_refuse(change->error, "out of memory");
@@ -283,6 +238,7 @@ bool change_begin(struct machine_change *change, bool read_only)
                              "serf setup needs systemd, which is not running on this machine; "
                              "see \"man serf-agent\" for running an agent without it");
     signal(SIGCHLD, SIG_DFL);
+    change->is_read_only = read_only;
     if (read_only)
         return true;
     int lock = open(LOCK_FILE, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -303,6 +259,16 @@ bool change_pause(uint64_t deadline)
     return !stop_signal && loop_now() < deadline;
 }
 
+/* Neither systemctl nor rm syncs the directories that it changes. */
+static bool sync_effects_of_commands(struct buffer *error)
+{
+    if (!file_sync("/etc/systemd/system/multi-user.target.wants", error))
+        return false;
+    if (!file_sync("/etc/systemd/system/sockets.target.wants", error))
+        return false;
+    return file_sync("/var/lib/serf-proxy", error);
+}
+
 /* Removals follow the writes, as in change_apply. */
 enum undo_stage { UNDO_WRITES, UNDO_REMOVALS, UNDO_LAST, UNDO_STAGES };
 
@@ -313,10 +279,22 @@ static enum undo_stage undo_stage_of(const struct planned_file *file)
     return file->before.mode ? UNDO_WRITES : UNDO_REMOVALS;
 }
 
+static bool restore_copies(struct machine_change *change, struct buffer *problem)
+{
+    for (size_t i = 0; i < change->file_count; i++) {
+        struct planned_file *file = &change->files[i];
+        if (file->is_committed && !copy_write(file->path, &file->copy_before, problem))
+            return false;
+    }
+    return true;
+}
+
 /* Stops at the first failure, because each step is safe only after the earlier ones. If a full disk
  * keeps the old configuration from returning, removing the new one would leave the agent open. */
 static bool restore_files(struct machine_change *change, struct buffer *problem)
 {
+    if (!restore_copies(change, problem)) /* or the old files would count as edited */
+        return false;
     for (enum undo_stage stage = 0; stage < UNDO_STAGES; stage++)
         for (size_t i = change->file_count; i-- > 0;) {
             struct planned_file *file = &change->files[i];
@@ -324,24 +302,59 @@ static bool restore_files(struct machine_change *change, struct buffer *problem)
                 continue;
             if (!file_state_write(file->path, &file->before, problem))
                 return false;
+            if (!file_sync(file->path, problem))
+                return false;
         }
     return true;
 }
 
-static void undo(struct machine_change *change)
+/* Returns whether everything is as it was before. */
+static bool undo(struct machine_change *change)
 {
     BUFFER(problems, SYSTEM_OUTPUT_SIZE_MAX);
     if (!change_has_effects(change))
-        return;
+        return true;
     if (!restore_files(change, &problems))
         buffer_append_u8(&problems, '\n');
     system_succeeds("systemctl daemon-reload");
     for (size_t i = change->undo_commands.count; i-- > 0;)
         if (!system_run(change->undo_commands.values[i], &problems))
             buffer_append_u8(&problems, '\n');
+    if (!sync_effects_of_commands(&problems))
+        buffer_append_u8(&problems, '\n');
     buffer_printf(change->error, "\n%s%s", buffer_text(&problems),
                   problems.size > 0 ? "Some changes could not be undone. " REPEAT
                                     : "All changes have been undone.");
+    return problems.size == 0;
+}
+
+/* A staged copy that stays behind only makes the next change reload or restart a unit. */
+static void unstage_copies(const struct machine_change *change, bool succeeded)
+{
+    for (size_t i = change->file_count; i-- > 0;) {
+        const struct planned_file *file = &change->files[i];
+        if (succeeded ? file->has_copy : file->is_staged)
+            copies_unstage(file->path, succeeded ? 0 : file->staged_before, IGNORED_ERROR);
+    }
+}
+
+/* The files that were planned first come last, because a repeated removal looks at those to see
+ * whether it has work to do. */
+static bool commit_copies(struct machine_change *change)
+{
+    for (size_t i = change->file_count; i-- > 0;) {
+        struct planned_file *file = &change->files[i];
+        if (!file->has_copy)
+            continue;
+        if (!copy_read(file->path, &file->copy_before, change->error))
+            return false;
+        file->is_committed = true;
+        if (file->after.mode && !copy_commit(file->path, change->error))
+            return false;
+        if (!file->after.mode && !copy_write(file->path, &file->after, change->error))
+            return false;
+    }
+    return true;
 }
 
 bool change_finish(struct machine_change *change, bool succeeded)
@@ -350,16 +363,19 @@ bool change_finish(struct machine_change *change, bool succeeded)
         buffer_reset(change->error);
         succeeded = buffer_refuse(change->error, "interrupted");
     }
-    for (size_t i = 0; succeeded && i < change->file_count; i++)
-        if (change->files[i].has_copy)
-            succeeded = file_state_write(COPY_OF(change->files[i].path), &change->files[i].after,
-                                         change->error);
-    if (!succeeded)
-        undo(change);
+    if (succeeded && !change->is_read_only)
+        succeeded = sync_effects_of_commands(change->error);
+    if (succeeded)
+        succeeded = commit_copies(change);
+    if (succeeded)
+        unstage_copies(change, true);
+    else if (undo(change))
+        unstage_copies(change, false);
     for (size_t i = 0; i < change->file_count; i++) {
         free(change->files[i].path);
         file_state_fini(&change->files[i].before);
         file_state_fini(&change->files[i].after);
+        file_state_fini(&change->files[i].copy_before);
     }
     text_list_fini(&change->undo_commands);
     return succeeded;

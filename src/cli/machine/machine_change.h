@@ -1,36 +1,30 @@
-/* A change to a machine's files and units that happens completely or not at all.
+/* A change to a machine's files and units that is completed, undone, or left for a repetition to finish.
  *
  * A subcommand first plans its files, which writes nothing, then applies them and starts its units.
- * If it fails or is interrupted, the old files are put back and the units follow them.
+ * If it fails or is interrupted, the old files are put back and the units follow them. Each file is
+ * on its disk before the next one changes, so a power cut leaves what a kill would.
  *
- * Once a change has succeeded, a copy of each file is kept under /var/lib/serf-setup. A file that differs
- * from its copy is the user's, and is never replaced or removed. A file that lacks its copy counts as
+ * Setup keeps a copy of each file (see setup_copies.h). A file that differs from its copies is the
+ * user's, and is never replaced or removed. A file whose copy is missing or only staged counts as
  * changed, so repeating a command that was killed finishes the job. Purging the package removes the
  * files that have a copy.
  *
- * No function follows a symbolic link in the last component of a path, because the keyring is in a
- * directory that the agent owns. Those that return false append the reason to change->error. */
+ * No function follows a symbolic link in the last component of a path. Those that return false append
+ * the reason to change->error. */
 #ifndef CLI_MACHINE_CHANGE_H
 #define CLI_MACHINE_CHANGE_H
 
+#include "file_state.h"
 #include "system_command.h"
 #include "text_map.h"
 
-#include <sys/stat.h>
-
-enum { CHANGE_FILES_MAX = 12, CHANGE_FILE_SIZE_MAX = 1024 * 1024 };
-
-struct file_state {
-    mode_t mode; /* with the file's type; 0 if there is no file */
-    uid_t owner;
-    gid_t group;
-    struct buffer contents; /* or the target of a symbolic link */
-};
+enum { CHANGE_FILES_MAX = 12 };
 
 struct planned_file {
     char *path; /* owned */
-    struct file_state before, after;
-    bool has_copy, is_applied, is_restored_last;
+    struct file_state before, after, copy_before;
+    bool has_copy, is_staged, is_applied, is_committed, is_restored_last;
+    unsigned staged_before; /* the number of staged copies that an undo leaves */
 };
 
 /* Set `error` and zero the rest. */
@@ -39,11 +33,8 @@ struct machine_change {
     struct planned_file files[CHANGE_FILES_MAX];
     size_t file_count;
     struct text_list undo_commands;
+    bool is_read_only;
 };
-
-/* A missing file is no error. Call file_state_fini in either case. */
-bool file_state_read(const char *path, struct file_state *state, struct buffer *error);
-void file_state_fini(struct file_state *state);
 
 /* Requires root and systemd. Unless `read_only`, it also takes the lock that keeps two changes apart
  * until this process exits, and turns the stop signals into failures of the next step. */
@@ -67,10 +58,13 @@ bool change_plan_fallback(struct machine_change *change, const char *path, const
 /* Returns whether a file has been written or removed, or a command has run that can be undone. */
 bool change_has_effects(const struct machine_change *change);
 
-/* Returns whether the file exists, and differs from its copy or has none. */
+/* Returns whether the file exists, and differs from its copies or has none. */
 bool change_is_users_file(const char *path);
 bool change_has_copy(const char *path);
 bool change_is_planned(const struct machine_change *change, const char *path);
+
+/* Returns whether a change to the file has begun, and has been neither completed nor fully undone. */
+bool change_is_unfinished(const char *path);
 
 /* Writes and removes the planned files, and names each one. */
 bool change_apply(struct machine_change *change);
@@ -88,7 +82,7 @@ bool change_disable_unit(struct machine_change *change, const char *unit);
 bool change_pause(uint64_t deadline);
 
 /* Keeps the change if `succeeded` and no stop signal has arrived, and otherwise undoes it. Frees it, and
- * returns whether it was kept. */
+ * returns whether it is complete and on disk. */
 bool change_finish(struct machine_change *change, bool succeeded);
 
 #endif

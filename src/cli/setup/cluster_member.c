@@ -168,12 +168,16 @@ static bool plan_sandbox(struct setup *setup, bool is_first_setup)
            change_plan_unrecorded(&setup->change, SANDBOX_FILE, target, S_IFLNK, 0, 0);
 }
 
-/* Takes over the files of a setup that was killed before it could record them. Other files are refused
- * here, and simply stay the user's. */
+/* Takes over the files of a setup that was killed, whose agent may still have its old settings.
+ * Releases up to 0.12.0 left no copies at all then. Other files are refused here, and simply stay the
+ * user's. */
 static void plan_unfinished(struct setup *setup, const json_t *settings)
 {
-    if (!change_has_copy(CLUSTER_FILE) && installed_agent_plan(setup, CLUSTER_FILE, settings) &&
-        access(SANDBOX_FILE, F_OK) == 0)
+    bool has_copy = change_has_copy(CLUSTER_FILE);
+    if (has_copy && !change_is_unfinished(CLUSTER_FILE))
+        return;
+    bool is_taken_over = installed_agent_plan(setup, CLUSTER_FILE, settings);
+    if (is_taken_over && !has_copy && access(SANDBOX_FILE, F_OK) == 0)
         change_plan(&setup->change, SANDBOX_FILE, FORMATTED("%s" SANDBOX_TARGET, setup->prefix),
                     S_IFLNK, 0);
     buffer_reset(setup->error);

@@ -307,9 +307,10 @@ static bool join_cluster(struct setup *setup)
     if (own.key_size > 0 && !span_equal(join_token_key(&own), join_token_key(&join.token)))
         return refuse_other_key(&join, has_joined);
     join.is_member = has_joined && access(CLUSTER_FILE, F_OK) == 0;
+    bool may_have_moved = own.key_size == 0 || change_is_unfinished(CLUSTER_FILE);
     if (!(has_seeds ? join_eventually(&join) : join_now(&join)))
         return false;
-    if (own.key_size > 0)
+    if (!may_have_moved)
         return true;
     return catch_up_units_restart(setup); /* They may have finished in another cluster. */
 }
