@@ -55,8 +55,8 @@ def processes_of_replaced_binary(machine):
 
 
 def upgrade(site, machine):
-    unpack, rest = steps("try-restart").split("\n", 1)
-    site.type(machine, f"{unpack}\n")
+    unpack, rest = re.split(r"(?=\$ sudo systemctl)", steps("try-restart"), maxsplit=1)
+    site.type(machine, unpack)
     assert processes_of_replaced_binary(machine)
     site.type(machine, rest)
     site.wait_healthy()
