@@ -91,6 +91,15 @@ def test_install_fails_if_the_files_cannot_be_listed(tree, tmp_path):
     assert done.returncode != 0 and "installed under" not in done.stdout
 
 
+def test_a_file_that_cannot_be_synced_does_not_replace_the_installed_one(tree, tmp_path):
+    program = tmp_path / "bin/small"
+    program.parent.mkdir()
+    program.write_text("old", "ascii")
+    add_tool(tree, "sync", "exit 1")
+    assert install(tree, PREFIX=str(tmp_path), PATH=f"{tree}/tools:{os.environ['PATH']}").returncode != 0
+    assert program.read_bytes() == b"old" and os.listdir(program.parent) == ["small"]
+
+
 def make(tree, *arguments, **options):
     return subprocess.run(["make", "-C", tree, *arguments], capture_output=True, text=True, check=False, **options)
 
