@@ -1,6 +1,7 @@
 """The example release script for tarballs, in a temporary directory and without systemd."""
 
 import os
+import signal
 import subprocess
 
 import pytest
@@ -89,3 +90,26 @@ def test_the_umask_makes_no_difference(host, umask):
     host.deploy("v1", "first", f"umask {umask}")
     file = host.current.resolve()
     assert [path.stat().st_mode & 0o777 for path in (file, *file.parents[:2])] == [0o644, 0o755, 0o755]
+
+
+def test_a_release_that_was_half_deleted_is_never_used(host):
+    for number in range(1, 6):
+        host.deploy(f"v{number}", "old")
+    os.utime(host.root / "web/releases/v1", (1, 1))
+    host.archive("v1").unlink()
+    host.publish("v6", "new")
+    # This rm kills the script as soon as it has deleted a file of v1.
+    (host.root / "rm").write_text('#!/bin/sh\nshift\nfind "$@" -path "*/v1/app" -delete -exec kill -KILL "$SCRIPT" ";"\ntrue\n',
+                                  "ascii")
+    (host.root / "rm").chmod(0o755)
+    assert host.release("v6", f"export SCRIPT=$$ PATH={host.root}:$PATH").returncode == -signal.SIGKILL
+    assert host.release("v1").returncode != 0 and host.current.read_text("ascii") == "old"
+    host.deploy("v6", "new")
+    assert sorted(os.listdir(host.root / "web")) == ["current", "releases"]
+
+
+def test_the_running_release_returns_if_its_new_contents_cannot_take_its_place(host):
+    host.deploy("main", "first")
+    host.publish("main", "second")
+    assert host.release("main", 'mv() { [ "$1" != incoming/files ] && command mv "$@"; }').returncode != 0
+    assert host.current.read_text("ascii") == "first"
