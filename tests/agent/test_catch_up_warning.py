@@ -82,6 +82,7 @@ def test_repeating_the_complete_version_is_no_reason_to_warn_but_losing_it_is(fl
     assert ANY_WARNING not in fleet.lb.cli("status")
     a.set("fail")
     assert f"{ANY_WARNING} v1," in fleet.deploy("v2", status=1).stderr
+    wait_status(fleet.lb, f"{ANY_WARNING} v1,")
 
 
 def test_going_around_a_broken_machine_warns_and_the_recommended_maintenance_does_not(fleet):
@@ -92,6 +93,7 @@ def test_going_around_a_broken_machine_warns_and_the_recommended_maintenance_doe
     hint = fleet.deploy("v2", status=1).stdout
     recommended, around = re.search(r'run "serf (.*)" there.* go around it with (.*)', hint).groups()
     assert warning("v1", "v2") in fleet.deploy("v2", *shlex.split(around)).stderr
+    wait_status(fleet.lb, warning("v1", "v2"))
 
     b.agent.cli(*shlex.split(recommended))
     wait_status(fleet.lb, "1 in maintenance")

@@ -12,6 +12,7 @@ struct deployed_release {
 
     /* These are not saved. */
     bool outdated;
+    bool was_removed; /* that, and not a script, has erased its version */
     bool lacks_space; /* the version or the stamp does not fit into the tags */
     bool stamp_lacks_space;
 };

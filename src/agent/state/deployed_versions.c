@@ -95,10 +95,12 @@ void deployed_versions_set(struct deployed_versions *versions,
     const struct deployed_release before =
         deployed_versions_get(versions, span_text(release->service));
     struct deployed_release *found = find(versions, span_text(release->service));
-    if (found)
+    if (found) {
         *found = *release;
-    else
+        found->was_removed &= !*release->installed.version;
+    } else {
         array_append(&versions->releases, &versions->total, release, sizeof *release);
+    }
     sort(versions);
     if (versions->file && !is_same_release(&before.installed, &release->installed))
         save(versions, done, context);
@@ -135,6 +137,7 @@ static bool follow_declaration(struct deployed_release *release, const struct te
     }
     installed_release_erase(&release->installed);
     release->outdated = false;
+    release->was_removed = true;
     return true;
 }
 

@@ -140,13 +140,15 @@ static void offer_releases(struct tag_form *form, struct deployed_versions *vers
     }
 }
 
-/* These only make a warning more precise, so they get the space that nothing else needs. */
+/* These only make a warning more precise, so they get the space that nothing else needs. A
+ * service that was only declared again probably has its marked release, and needs no warning. */
 static void offer_mark_versions(struct tag_form *form, const struct deployed_versions *versions)
 {
     for (size_t i = 0; i < versions->count; i++) {
         const struct deployed_release *release = &versions->releases[i];
         const struct installed_release *installed = &release->installed;
-        bool is_evident = installed_release_is_complete(installed);
+        bool is_evident = installed_release_is_complete(installed) &&
+                          (*installed->version || release->was_removed);
         if (installed->mark.stamp == 0 || is_evident || release->lacks_space)
             continue;
         if (!offer_stamp(form, release, STAMP_WITH_MARK_VERSION))
