@@ -94,3 +94,7 @@ def test_an_exclusion_of_a_leaving_member_is_judged_when_it_is_made():
 
 def test_the_time_to_exclude_a_member_starts_over_when_it_refutes_its_failure():
     assert_passes("revived-through-a-block", 914000026)
+
+
+def test_an_ack_for_a_previous_instance_revives_no_member_that_has_left():
+    assert_passes("ack-for-previous-instance", 5146)

@@ -8,12 +8,24 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* Every instance counts its pings from 1, and a peer that resumes from a pause acknowledges those of
+ * our previous instance too. Such an ack must not prove an identity, so these numbers come from a
+ * range that depends on when this instance first needed one. */
+static uint32_t next_sequence(struct swim *swim)
+{
+    const uint32_t high_bit = UINT32_C(1) << 31;
+    uint32_t *offset = &swim->identity_probe.sequence_offset;
+    if (*offset == 0)
+        *offset = (uint32_t)swim->core->now | high_bit;
+    return (local_next_sequence(swim) + *offset) | high_bit;
+}
+
 void identity_probe_begin(struct swim *swim, struct identity_probe *probe, uint64_t delay)
 {
     assert(!identity_probe_is_active(probe));
     assert(probe->report && probe->identity && probe->schedule->pings > 0);
     probe->timer.kind = TIMER_IDENTITY_PROBE;
-    probe->sequence = local_next_sequence(swim);
+    probe->sequence = next_sequence(swim);
     probe->pings = probe->stream = 0;
     probe->next = swim->identity_probe.first;
     swim->identity_probe.first = probe;

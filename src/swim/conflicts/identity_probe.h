@@ -40,6 +40,7 @@ struct identity_probe {
 
 struct identity_probes {
     struct identity_probe *first; /* a list of the active probes */
+    uint32_t sequence_offset;     /* of their pings; 0 before the first probe */
 };
 
 /* Starts a probe that is not active. The first ping is sent from a timer, after `delay`. The caller
