@@ -98,3 +98,7 @@ def test_the_time_to_exclude_a_member_starts_over_when_it_refutes_its_failure():
 
 def test_an_ack_for_a_previous_instance_revives_no_member_that_has_left():
     assert_passes("ack-for-previous-instance", 5146)
+
+
+def test_a_list_that_lacks_only_a_refutation_is_outdated_too():
+    assert_passes("missed-refutation", 5416)

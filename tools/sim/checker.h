@@ -288,7 +288,7 @@ void checker_faults_ended(struct checker *checker, uint64_t now);
  * the links, or a jump of a clock. A process that has been paused knows that it was. */
 void checker_contact_lost(struct checker *checker);
 /* Records a failure of `member` that any peer may overrule: one that an isolated member has
- * declared, or one at a previous address. */
+ * declared, or one at a previous address or an incarnation that a fault has left outdated. */
 void checker_provisional_verdict(struct checker *checker, uint32_t member);
 /* Records that a member that was paused, stalled or slow is reading the input that has waited. */
 void checker_catches_up(struct checker *checker, uint64_t now, uint32_t member);

@@ -131,6 +131,18 @@ static bool is_undated_leave(const struct simulation *simulation, uint32_t viewe
     return false;
 }
 
+/* Returns whether a recent fault has kept the subject's last refutation from the viewer. Member
+ * events do not show incarnations, so such an outdated list seems to agree with the others. */
+static bool has_missed_refutation(const struct simulation *simulation, uint32_t viewer,
+                                  uint32_t subject)
+{
+    const struct checker *checker = simulation->checker;
+    const struct member_record *record = simulation_find_record(simulation, viewer, subject);
+    return record && record->incarnation < checker->instances[subject].clocks[0] &&
+           checker->healthy_since > 0 &&
+           simulation->now <= checker->healthy_since + checker->bounds.repair;
+}
+
 /* Tells the checker about a departure for which the manual promises less. */
 static void note_weak_evidence(struct simulation *simulation, const struct machine *machine,
                                enum member_event_type type, const struct member_view *member)
@@ -138,6 +150,7 @@ static void note_weak_evidence(struct simulation *simulation, const struct machi
     uint32_t subject = machine_number(member->name);
     if (type == MEMBER_EVENT_FAILED &&
         (serf_member_list_state(machine->serf) == MEMBER_LIST_ISOLATED ||
+         has_missed_refutation(simulation, machine->number, subject) ||
          address_number(&member->endpoint) != simulation->machines[subject].address))
         checker_provisional_verdict(simulation->checker, subject);
     if (type == MEMBER_EVENT_LEAVE && is_undated_leave(simulation, machine->number, subject))
