@@ -112,20 +112,15 @@ def with_helm(namespace, workload, old, new, values):
         lambda: namespace.helm("rollback", "serf"))
 
 
-def rendered_for_another_namespace(namespace, workload, old, new, values, label_value):
-    """The last release was rendered without a namespace. The upgrade takes the step of docs/upgrading.md."""
+def rendered_for_another_namespace(namespace, workload, old, new, values):
+    """The last release was rendered without a namespace, and the upgrade is rendered with one."""
     def apply(chart, *words):
         done = namespace.cluster.run("helm", "template", "serf", chart, "--skip-tests", "--values=-", *words,
                                      input=json.dumps(values))
         assert done.returncode == 0, done.stderr
         namespace.must("apply", "--filename=-", input=done.stdout)
-
-    def upgrade():
-        label = re.search(r'(?m)^label +"(.*?)"', namespace.serf("observer", "agent", "-check-config"))[1]
-        assert label == "default/serf"
-        apply(new, f"--namespace={namespace.name}", f"--set={label_value}={label}")
     apply(old)
-    return check_upgrade_and_rollback(namespace, workload, upgrade, lambda: apply(old))
+    return check_upgrade_and_rollback(namespace, workload, lambda: apply(new, f"--namespace={namespace.name}"), lambda: apply(old))
 
 
 def run_scenario(kubernetes, released, directory, name):
@@ -134,16 +129,16 @@ def run_scenario(kubernetes, released, directory, name):
         namespace, workload = Namespace(kubernetes, name, "baseline", "app=shop"), "deployment/shop"
         old = running_chart(directory / "old", APPLICATION, released / "helm/cserf-sidecar")
         new = running_chart(directory / "new", APPLICATION)
-        values, label_value = {"cserf-sidecar": {"settings": SETTINGS}}, "cserf-sidecar.settings.label"
+        values = {"cserf-sidecar": {"settings": SETTINGS}}
     else:
         kubernetes.add_volumes()
         namespace, workload = Namespace(kubernetes, name), f"{chart}/serf"
         old, new = released / "helm/serf", CHART
         kind = {"deployment": "Deployment", "statefulset": "StatefulSet"}[chart]
-        values, label_value = {"kind": kind, "settings": SETTINGS}, "label"
+        values = {"kind": kind, "settings": SETTINGS}
     if way == "helm":
         return with_helm(namespace, workload, old, new, values)
-    return rendered_for_another_namespace(namespace, workload, old, new, values, label_value)
+    return rendered_for_another_namespace(namespace, workload, old, new, values)
 
 
 SCENARIOS = ("statefulset-helm", "deployment-helm", "sidecar-helm", "statefulset-piped", "sidecar-piped")
