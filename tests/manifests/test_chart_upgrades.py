@@ -8,6 +8,7 @@ from manifests import must, parse, require_tools, tool
 from tool_server import ToolServer, plural
 
 PLAIN_IN, PLAIN_OUT = (f"settings.encrypt_verify_{way}=false" for way in ("incoming", "outgoing"))
+GENERATED, RECREATE = "encryption.autoGenerate=true", "updateStrategy.type=Recreate"
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -31,8 +32,9 @@ class ServerWithRelease(ToolServer):
 def upgrade(tmp_path_factory):
     server = ServerWithRelease(tmp_path_factory.mktemp("server"))
 
-    def run(old, new, rendered_for="default"):
-        server.running = parse(must("helm", "template", "my", CHART, f"--namespace={rendered_for}", f"--set={old}"))
+    def run(old, new, rendered_for="default", deleted_kind=None):
+        installed = parse(must("helm", "template", "my", CHART, f"--namespace={rendered_for}", f"--set={old}"))
+        server.running = [item for item in installed if item["kind"] != deleted_kind]
         return tool("helm", "template", "my", CHART, "--is-upgrade", f"--set={new}", *server.helm)
     yield run
     server.stop()
@@ -65,6 +67,28 @@ def test_the_documented_steps_are_allowed(upgrade, steps):
     for old, new in zip(steps, steps[1:]):
         done = upgrade(old, new)
         assert done.returncode == 0, (old, new, done.stderr)
+
+
+@pytest.mark.parametrize("old, new, kind", [
+    (GENERATED, "replicas=5", "deployment"), (f"{GENERATED},{RECREATE}", f"{RECREATE},replicas=5", "deployment"),
+    (GENERATED, "extraEnvFrom[0].secretRef.name=more", "deployment"), ("encryption.keyringSecret=own", "", "deployment"),
+    (f"{GENERATED},kind=StatefulSet,replicas=1", "kind=StatefulSet,replicas=1", "statefulset"),
+    (f"{GENERATED},kind=DaemonSet", "kind=DaemonSet,replicas=0", "daemonset")])
+def test_no_key_is_generated_while_pods_run_with_another(upgrade, old, new, kind):
+    done = upgrade(old, f"{GENERATED},{new}", deleted_kind="Secret")
+    assert done.returncode != 0 and f"exec {kind}/my-serf -c serf -- cat /keyring/keyring.json" in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("old, new", [("", f"{PLAIN_IN},{PLAIN_OUT}"), (GENERATED, "replicas=0"), (f"{GENERATED},replicas=0", ""),
+                                      ("encryption.keyringSecret=own", RECREATE)])
+def test_a_key_is_generated_if_no_pod_keeps_running_with_another(upgrade, old, new):
+    done = upgrade(old, f"{GENERATED},{new}", deleted_kind="Secret")
+    assert "kind: Secret" in done.stdout, done.stderr
+
+
+def test_an_upgrade_keeps_a_generated_key(upgrade):
+    done = upgrade(GENERATED, f"{GENERATED},replicas=5")
+    assert done.returncode == 0 and "kind: Secret" not in done.stdout, done.stderr
 
 
 @pytest.mark.parametrize("old, new, allowed", [

@@ -21,6 +21,31 @@ would stall while Helm reports success. This needs `lookup`, and does nothing un
 {{- end }}
 {{- end }}
 
+{{/* Refuses to generate a key while pods keep running with another one. If the Secret's name stays the same, the upgrade may
+replace no pod at all, so even the Recreate strategy would not prevent a split. */}}
+{{- define "serf.requireNoRunningKey" -}}
+{{- $secret := .Values.encryption.keyringSecret }}
+{{- $running := lookup "apps/v1" .Values.kind .Release.Namespace (include "serf.name" .) }}
+{{- range (((($running).spec).template).spec).volumes }}
+{{- if and (eq .name "keyring-secret") .secret }}
+{{- $oldKeyRemains := eq .secret.secretName $secret | ternary "serf.podsKeepRunning" "serf.podsOverlap" }}
+{{- if include $oldKeyRemains (list $ $running) }}
+{{- $kubectl := printf "kubectl --namespace %s" $.Release.Namespace }}
+{{- $read := printf "%s exec %s/%s -c serf -- cat /keyring/keyring.json >keyring.json" $kubectl (lower $.Values.kind) $running.metadata.name }}
+{{- $create := printf "%s create secret generic %s --from-file=keyring.json" $kubectl $secret }}
+{{- fail (printf "the Secret %s does not exist, and pods with a newly generated key could not join the running ones. Recover the key from a running pod with `%s && %s`, and upgrade again. In an image without cat, `serf keys -list` shows the key. If no pod is running, upgrade to replicas=0 or reinstall" $secret $read $create) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Non-empty if there are pods both before and after the upgrade. Takes the root context and the running workload. */}}
+{{- define "serf.podsKeepRunning" -}}
+{{- $values := (index . 0).Values }}
+{{- if or (eq $values.kind "DaemonSet") (not (has "0" (list (toString (index . 1).spec.replicas) (toString $values.replicas)))) }}true
+{{- end }}
+{{- end }}
+
 {{/* Non-empty if old and new pods run at the same time. Takes the root context and the running workload. */}}
 {{- define "serf.podsOverlap" -}}
 {{- $values := (index . 0).Values }}
