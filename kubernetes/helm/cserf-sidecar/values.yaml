@@ -12,6 +12,22 @@ image:
 
 # Name of the Serf cluster. Releases in one namespace that use the same name form one cluster. Default: the release name.
 cluster: ""
+
+encryption:
+  # Name of an existing Secret whose entry keyring.json is a JSON list of keys, primary key first. Also include
+  # "cserf-sidecar.volumes" in each pod's volumes.
+  keyringSecret: ""
+
+# NetworkPolicies for gossip. Allow a direction only if a policy already restricts it for the pods. Otherwise the new policy
+# would block all of the application's other traffic in that direction.
+networkPolicy:
+  # Allow gossip from the pods of the cluster.
+  allowIngress: false
+  # Allow gossip to the pods of the cluster, and DNS.
+  allowEgress: false
+  # Apply the policies only to pods with these labels. Default: all pods of the cluster, even those of other releases.
+  matchLabels: {}
+
 # Agent settings, in the same form as in a configuration file. Use `extraEnv` or `extraEnvFrom` for secrets.
 settings: {}
 # Tags copied from pod labels, as a map from tag name to label name. Example: {version: app.kubernetes.io/version}.

@@ -31,6 +31,49 @@ the serf chart uses, so that one release can have both. */}}
 {{- printf "serf-sidecar-%s" $name }}
 {{- end }}
 
+{{/* Takes the root context and the end of the object's name. */}}
+{{- define "cserf-sidecar.metadata" -}}
+{{- $root := index . 0 -}}
+name: {{ include "cserf-sidecar.name" $root }}-{{ index . 1 }}
+{{- /* kustomize 5.8 adds no namespace. Helm reports `default` if it was given none, and such output must apply to any. */}}
+{{- if ne $root.Release.Namespace "default" }}
+namespace: {{ quote $root.Release.Namespace }}
+{{- end }}
+labels:
+  app.kubernetes.io/instance: {{ quote $root.Release.Name }}
+  app.kubernetes.io/managed-by: {{ $root.Release.Service }}
+{{- end }}
+
+{{/* Takes the root context, the direction, and labels that narrow down the pods that the policy applies to. */}}
+{{- define "cserf-sidecar.networkPolicy" -}}
+{{- $direction := index . 1 }}
+{{- $members := include "cserf-sidecar.labels" (index . 0) | fromYaml }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "cserf-sidecar.metadata" (list (index . 0) $direction) | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {{ merge dict $members (index . 2 | default dict) | toJson }}
+  policyTypes: [{{ title $direction }}]
+  {{ $direction }}:
+    - {{ eq $direction "ingress" | ternary "from" "to" }}:
+        - podSelector:
+            matchLabels: {{ toJson $members }}
+      ports:
+        - {protocol: TCP, port: 7946}
+        - {protocol: UDP, port: 7946}
+    {{- if eq $direction "egress" }}
+    {{- /* Agents find each other through DNS, for which OpenShift uses port 5353. */}}
+    - ports:
+        - {protocol: TCP, port: 53}
+        - {protocol: UDP, port: 53}
+        - {protocol: TCP, port: 5353}
+        - {protocol: UDP, port: 5353}
+    {{- end }}
+{{- end }}
+
 {{/* Takes the image values and the global values. */}}
 {{- define "cserf-sidecar.image" -}}
 {{- $image := index . 0 }}
@@ -146,6 +189,30 @@ string also removes a field, because Helm 4.2 drops the nulls in a parent chart'
 {{- if .httpGet }}{{ $_ := set (index $container $name) "httpGet" (dict "path" "/health/live" "port" "serf-http") }}{{ end }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* Adds the keyring's variables and mounts to a container, after the user's own. */}}
+{{- define "cserf-sidecar.addKeyring" -}}
+{{- $keyring := include "cserf-sidecar.keyringFields" . | fromYaml }}
+{{- range $ours := $keyring.env }}
+{{- range $theirs := $.env }}
+{{- if eq $ours.name $theirs.name }}
+{{- fail (printf "cserf-sidecar.encryption.keyringSecret cannot be combined with %s; remove that from cserf-sidecar.extraEnv or cserf-sidecar.settings" $ours.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $field, $entries := $keyring }}{{ $_ := set $ $field (concat (index $ $field | default list) $entries) }}{{ end }}
+{{- end }}
+
+{{/* The agent refuses a single key beside a keyring, so the empty variable hides one that extraEnvFrom may load. */}}
+{{- define "cserf-sidecar.keyringFields" -}}
+env:
+  - {name: SERF_AGENT_ENCRYPT_KEY, value: ""}
+  - {name: SERF_AGENT_KEYRING_SOURCE, value: /secret/keyring.json}
+  - {name: SERF_AGENT_KEYRING_FILE, value: /keyring/keyring.json}
+volumeMounts:
+  - {name: serf-keyring, mountPath: /secret, readOnly: true}
+  - {name: serf-keyring-copy, mountPath: /keyring}
 {{- end }}
 
 {{- define "cserf-sidecar.defaultContainer" -}}

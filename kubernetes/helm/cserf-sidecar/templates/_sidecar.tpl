@@ -1,4 +1,4 @@
-{{/* The three public templates. Each takes the root context of your chart. They render the same sidecar as the kustomize
+{{/* The public templates. Each takes the root context of your chart. They render the same sidecar as the kustomize
 component, whose agent.yaml explains the probes and the hook. */}}
 
 {{/* Pod labels. Do not add them to the workload's selector, which is immutable. */}}
@@ -20,25 +20,30 @@ cserf/cluster: {{ include "cserf-sidecar.cluster" . | quote }}
 {{- include "cserf-sidecar.replaceProbeHandlers" (list $container $values.container) }}
 {{- include "cserf-sidecar.mergePatch" (list $container $values.container) }}
 {{- include "cserf-sidecar.raiseCPULimit" ($container.resources | default dict) }}
+{{- if ($values.encryption).keyringSecret }}{{ include "cserf-sidecar.addKeyring" $container }}{{ end }}
 {{- list $container | toYaml }}
 {{- end }}
 
-{{/* The Services for discovery. Include this once per release. The first includes unready pods, so that pods that start
-together find each other. The second is a fallback while DNS has cached an empty answer for the first. */}}
+{{/* Elements of the pod's volumes: the keyring's Secret and the agent's working copy, or nothing without a keyring. */}}
+{{- define "cserf-sidecar.volumes" -}}
+{{- with ((include "cserf-sidecar.values" . | fromJson).encryption).keyringSecret -}}
+- name: serf-keyring
+  secret: {secretName: {{ quote . }}}
+- name: serf-keyring-copy
+  emptyDir: {medium: Memory, sizeLimit: 1Mi}
+{{- end }}
+{{- end }}
+
+{{/* The Services for discovery, and any NetworkPolicies. Include this once per release. The first Service includes unready
+pods, so that pods that start together find each other. The second is a fallback while DNS has cached an empty answer for
+the first. */}}
 {{- define "cserf-sidecar.services" -}}
 {{- range $suffix := list "members" "join" }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "cserf-sidecar.name" $ }}-{{ $suffix }}
-  {{- /* kustomize 5.8 adds no namespace. Helm reports `default` if it was given none, and such output must apply to any. */}}
-  {{- if ne $.Release.Namespace "default" }}
-  namespace: {{ quote $.Release.Namespace }}
-  {{- end }}
-  labels:
-    app.kubernetes.io/instance: {{ quote $.Release.Name }}
-    app.kubernetes.io/managed-by: {{ $.Release.Service }}
+  {{- include "cserf-sidecar.metadata" (list $ $suffix) | nindent 2 }}
 spec:
   {{- if eq $suffix "members" }}
   clusterIP: None
@@ -51,4 +56,7 @@ spec:
     - name: serf-tcp
       port: 7946
 {{- end }}
+{{- $policy := (include "cserf-sidecar.values" . | fromJson).networkPolicy | default dict }}
+{{- if $policy.allowIngress }}{{ include "cserf-sidecar.networkPolicy" (list . "ingress" $policy.matchLabels) }}{{ end }}
+{{- if $policy.allowEgress }}{{ include "cserf-sidecar.networkPolicy" (list . "egress" $policy.matchLabels) }}{{ end }}
 {{- end }}

@@ -1,0 +1,20 @@
+# A NetworkPolicy that allows gossip to the other pods of the cluster, and DNS. List it after ../app-sidecar.
+#
+# Use it only if a policy already restricts the egress of every pod in the cluster. A pod that has no such policy would
+# lose all its other outgoing traffic.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+  - networkpolicy.yaml
+replacements:
+  - source: {kind: SerfCluster, fieldPath: metadata.name}
+    targets:
+      - select: {kind: NetworkPolicy, name: serf-sidecar-egress}
+        fieldPaths:
+          - spec.podSelector.matchLabels.cserf/cluster
+          - spec.egress.0.to.0.podSelector.matchLabels.cserf/cluster
+      - select: {kind: NetworkPolicy, name: serf-sidecar-egress}
+        fieldPaths: [metadata.name]
+        options: {delimiter: "-", index: -1}
+configurations:
+  - names.yaml

@@ -1,0 +1,8 @@
+# A namePrefix or nameSuffix renames the cluster, so the policy has to follow.
+nameReference:
+  - kind: SerfCluster
+    fieldSpecs:
+      - path: spec/podSelector/matchLabels/cserf\/cluster
+        kind: NetworkPolicy
+      - path: spec/ingress/from/podSelector/matchLabels/cserf\/cluster
+        kind: NetworkPolicy
