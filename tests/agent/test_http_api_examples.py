@@ -12,7 +12,7 @@ import pytest
 from agents import OURS, REPOSITORY, TIMEOUT_S, environment, next_host, next_port, wait_until
 from http_api import Api
 from namespace import require_nft
-from sidecar import block_of_page
+from manual import code_block
 from web_machines import firewall
 
 KEY = 'a "b" <c> \\ $(d) ../e é 鍵'
@@ -124,13 +124,13 @@ def test_the_examples_skip_an_unreachable_peer_until_it_answers(cluster):
             example.expect("member-up: 2 peers, 0 keys")
 
 
-def test_the_sidecar_page_chooses_an_unreachable_peer_only_if_there_is_no_other(cluster):
+def test_the_manual_chooses_an_unreachable_peer_only_if_there_is_no_other(cluster):
     def add(name, *services):
         return cluster.grow(OURS, name, *(f"-tag=svc:{service}=80:passing" for service in services), port=next_port(),
                             join=cluster.agents[:1], config={"failover_time": "500ms", "suspicion_time": "1h"})
     good, lost = add("good", "web"), add("lost", "web", "db")
     page = {}
-    exec(block_of_page("choose_peer.py").replace("127.0.0.1:7373", good.rpc_address), page)
+    exec(code_block("clients.md", "choose_peer.py").replace("127.0.0.1:7373", good.rpc_address), page)
 
     def chosen(service):
         return {page["choose_peer"](service) for _ in range(40)}

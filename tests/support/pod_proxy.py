@@ -11,4 +11,4 @@ CONFIG = (EXAMPLE / "haproxy.cfg").read_text("utf-8")
 
 def control_config() -> str:
     """Returns the same proxy without cserf, as the manual describes it. It follows the headless Service `web-pods`."""
-    return re.sub(r"server-template .*\n", code_block("sidecar.md", "web-pods"), CONFIG)
+    return re.sub(r"server-template .*\n", code_block("../examples/pod-proxy/README.md", "web-pods"), CONFIG)
