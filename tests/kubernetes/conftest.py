@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+from real.namespace import Namespace
 from testcluster.cluster import KubeTestCluster
 
 
@@ -31,3 +32,17 @@ def clusters(tmp_path, private_network, built):
     made = ClusterFactory(tmp_path)
     yield made
     made.dispose()
+
+
+@pytest.fixture
+def namespaces(kubernetes):
+    """Creates namespaces on the real cluster, and deletes them afterward, so that their pods do not slow down the next test."""
+    made = []
+
+    def create(name, **more):
+        made.append(namespace := Namespace(kubernetes, name, **more))
+        return namespace
+    yield create
+    for namespace in made:
+        print(namespace.kubectl("get", "pods", "--output=wide").stdout)
+        kubernetes.run("kubectl", "delete", "namespace", namespace.name, "--wait=false")

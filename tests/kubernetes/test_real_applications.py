@@ -14,6 +14,7 @@ import pytest
 
 from agents import REPOSITORY, wait_until
 from containers import version
+from key_life import new_key
 from manifests import parse, pod_of
 from real import cluster
 from real.findings import PodFindings
@@ -205,9 +206,9 @@ def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, t
                   for status in pod["status"].get("initContainerStatuses", [])]
         return [state.get("waiting", {}).get("reason") for state in states] == ["CreateContainerConfigError"] * 4, states
     wait_until(waiting, "all pods are admitted, and wait for their keys", 120)
-    reader = Reader(namespace, "docs/sidecar.md", tmp_path)
     for name in ("shop", "blog"):
-        reader.run(reader.commands[0].replace("shop", name))
+        namespace.must("create", "secret", "generic", f"{name}-serf-sidecar-secrets",
+                       f"--from-literal=SERF_AGENT_ENCRYPT_KEY={new_key()}")
     shop_pods, blog_pods = (wait_own_cluster(namespace, name) for name in ("shop", "blog"))
 
     def invalidate(pods, page):

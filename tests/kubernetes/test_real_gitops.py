@@ -5,7 +5,6 @@ stands in for a backup tool. The tests judge by member lists and events, because
 
 import base64
 import json
-import os
 import re
 import time
 
@@ -14,10 +13,10 @@ import pytest
 from agents import timeout_after, wait_until
 from chart import CHART
 from containers import version
+from key_life import new_key
 from manifests import DIRECTORY, must, require_tools, through_kustomize
 from manual import code_block, sections
 from real import cluster, configuration
-from real.namespace import Namespace
 from sidecar import block_of_page, example, running_chart, third_party_chart
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
@@ -40,20 +39,6 @@ def kubernetes(tmp_path_factory, private_network):
         yield started
 
 
-@pytest.fixture
-def namespaces(kubernetes):
-    """Creates namespaces, and deletes them afterward, so that their pods do not slow down the next test."""
-    made = []
-
-    def create(name, **more):
-        made.append(Namespace(kubernetes, name, **more))
-        return made[-1]
-    yield create
-    for namespace in made:
-        print(namespace.kubectl("get", "pods", "--output=wide").stdout)
-        kubernetes.run("kubectl", "delete", "namespace", namespace.name, "--wait=false")
-
-
 def sync(kubernetes, manifests, verb="apply"):
     """Applies the manifests as a GitOps tool does. An object that names no namespace ends up in `default`."""
     done = kubernetes.run("kubectl", verb, "--server-side", "--force-conflicts", "--field-manager=gitops", "--filename=-",
@@ -63,10 +48,6 @@ def sync(kubernetes, manifests, verb="apply"):
 
 def templated(namespace, chart, values):
     return namespace.helm("template", "serf", chart, "--skip-tests", "--values=-", input=json.dumps(values))
-
-
-def new_key():
-    return base64.b64encode(os.urandom(32)).decode()
 
 
 def sync_keyring(namespace, *keys):
@@ -190,6 +171,23 @@ def test_the_manual_s_values_add_the_sidecar_to_a_third_party_s_chart(namespaces
         return {line.split()[0] for line in namespace.serf(min(pods), "members", "-service=web").splitlines()}
     wait_until(lambda: serving() == set(pods), "all pods offer the service under their names")
     assert "Encrypted: true" in namespace.must("logs", min(pods), "--container=serf")
+
+
+def test_the_command_of_a_refused_upgrade_recovers_a_generated_key(kubernetes, namespaces, tmp_path):
+    namespace = namespaces("lost-secret")
+    namespace.helm("install", "serf", CHART, "--set=encryption.autoGenerate=true,minReadySeconds=0")
+    check_one_cluster(namespace, "deployment/serf", "installed")
+    keys = namespace.keys(SECRET, KEYRING)
+    namespace.must("delete", "secret", SECRET)
+    upgrade = ["upgrade", "serf", CHART, "--reuse-values", "--set=replicas=5"]
+    refused = kubernetes.run("helm", f"--namespace={namespace.name}", *upgrade)
+    assert refused.returncode != 0
+
+    recovered = kubernetes.run("sh", "-c", f"cd {tmp_path} && " + re.search("`(kubectl .*?)`", refused.stderr)[1])
+    assert recovered.returncode == 0, recovered.stderr
+    namespace.helm(*upgrade)
+    assert len(check_one_cluster(namespace, "deployment/serf", "recovered")) == 5
+    assert namespace.keys(SECRET, KEYRING) == keys
 
 
 # --- a Secret that a tool manages ---

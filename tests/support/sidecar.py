@@ -86,7 +86,7 @@ def running_chart(directory, container, library=LIBRARY):
 
 
 def third_party_chart(directory, container):
-    """A chart that knows nothing of cserf, and has the two values that the manual relies on."""
+    """A chart that knows nothing of cserf, and has the values that the manual relies on."""
     chart = directory / "third-party"
     (chart / "templates").mkdir(parents=True)
     (chart / "Chart.yaml").write_text("apiVersion: v2\nname: third-party\nversion: 1.0.0\n", "utf-8")
@@ -99,8 +99,9 @@ def services_of(objects):
     return [item for item in objects if item["kind"] == "Service"]
 
 
-def variables_of(objects, fields=()):
-    """The agent's environment as the kubelet computes it."""
+def variables_of(objects, fields=(), secrets=()):
+    """The agent's environment as the kubelet computes it. `secrets` is {name: data}."""
+    secrets = dict(secrets)
     fields = {"metadata.name": "shop-1", "metadata.namespace": "prod", **dict(fields)}
     for section in ("labels", "annotations"):
         fields.update({f"metadata.{section}['{key}']": value
@@ -109,9 +110,14 @@ def variables_of(objects, fields=()):
     values = {}
     for source in agent_of(objects).get("envFrom", []):
         values.update(maps.get(source.get("configMapRef", {}).get("name"), {}))
+        values.update(secrets.get(source.get("secretRef", {}).get("name"), {}))
     for entry in agent_of(objects)["env"]:
-        values[entry["name"]] = fields.get(entry["valueFrom"]["fieldRef"]["fieldPath"], "") if "valueFrom" in entry else \
-            "$".join(filled_in(part, values) for part in entry["value"].split("$$"))
+        if "valueFrom" not in entry:
+            values[entry["name"]] = "$".join(filled_in(part, values) for part in entry["value"].split("$$"))
+        elif reference := entry["valueFrom"].get("secretKeyRef"):
+            values[entry["name"]] = secrets[reference["name"]][reference["key"]]
+        else:
+            values[entry["name"]] = fields.get(entry["valueFrom"]["fieldRef"]["fieldPath"], "")
     return values
 
 

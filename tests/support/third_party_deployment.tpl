@@ -16,3 +16,7 @@ spec:
         {{- toYaml .Values.extraInitContainers | nindent 8 }}
       containers:
         {{- toYaml .Values.containers | nindent 8 }}
+      {{- with .Values.extraVolumes }}
+      volumes:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}

@@ -1,0 +1,228 @@
+"""Sidecars on a real Kubernetes are encrypted, rotated and firewalled as docs/sidecar.md says, by all three routes.
+
+Every namespace has the `restricted` profile. The tests judge by members, events and a job, because the pods of a split
+cluster are all ready."""
+
+import base64
+import json
+import re
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from agents import timeout_after, wait_until
+from containers import version
+from key_life import KeyLife, new_key
+from ledger import APPLICATION, Ledger
+from manifests import parse, require_tools
+from real import cluster, policies
+from real.namespace import Namespace
+from real.reader import Reader
+from sidecar import PAGE, SELECTED, block_of_page, example, write_application
+from sidecar_routes import KEYRING, KEYRING_SECRET, REPLICAS, ROUTES, Kustomize, LibraryChart
+
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+
+IMAGE = f"cserf:{version()}"
+WORKLOAD, PODS = "deployment/shop", "app=shop"
+LEDGER_HOST = "10.2.0.1"  # the test's own end of its link to the control plane
+SERVE = "touch /tmp/ready; busybox httpd -p 8080 -h /tmp\n"
+MEMBERS_COMMAND = re.search(r"`kubectl (exec .* serf members)`", PAGE)[1].split()
+JOIN_RETRY_S = 30
+
+
+def container(script, **variables):
+    return {"name": "shop", "image": IMAGE, "command": ["/bin/sh", "-c", script.replace("$", "$$")],
+            "env": [{"name": name, "value": value} for name, value in variables.items()],
+            "resources": {"requests": {"cpu": "100m"}},
+            "securityContext": {"runAsNonRoot": True, "allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]},
+                                "seccompProfile": {"type": "RuntimeDefault"}}}
+
+
+SERVER = container(f"{SERVE}trap exit TERM; sleep 9999 & wait")
+
+
+@pytest.fixture(scope="module")
+def kubernetes(tmp_path_factory, private_network):
+    cluster.require()
+    require_tools("promtool")
+    with cluster.running(tmp_path_factory.mktemp("kubernetes"), [IMAGE]) as started:
+        yield started
+
+
+def set_secret(namespace, name, data):
+    namespace.must("apply", "--filename=-", input=json.dumps({
+        "apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},
+        "data": {entry: base64.b64encode(text.encode()).decode() for entry, text in data.items()}}))
+
+
+def alive_members(namespace):
+    return namespace.must(*MEMBERS_COMMAND).count(" alive ")
+
+
+def wait_alive_members(namespace, count):
+    wait_until(lambda: ((seen := alive_members(namespace)) == count, seen), f"{count} members are alive",
+               timeout_after(JOIN_RETRY_S))
+
+
+def wait_received(namespace, event):
+    for pod in namespace.pods():
+        wait_until(lambda pod=pod: f"user-event: {event}\n" in namespace.must("logs", pod, "--container=serf"),
+                   f"{pod} has received {event}")
+
+
+# --- the keyring ---
+
+
+class RealApplication:
+    """The application of key_life.py."""
+
+    def __init__(self, namespace, route, ledger, directory):
+        self.namespace, self.route, self.directory = namespace, route, directory
+        self.container = container(SERVE + APPLICATION.read_text("utf-8"), LEDGER=ledger.address)
+
+    def set_secret(self, name, data):
+        set_secret(self.namespace, name, data)
+
+    def delete_secret(self, name):
+        self.namespace.must("delete", "secret", name)
+
+    def wait_replaced(self, pods):
+        self.namespace.wait_rolled_out(WORKLOAD)
+        for pod in pods:
+            self.namespace.must("wait", "--for=delete", f"pod/{pod}", "--timeout=150s")
+
+    def deploy(self, key, settings):
+        old = self.namespace.pods()
+        self.route(self.directory, self.container, key, settings).deploy(self.namespace)
+        self.wait_replaced(old)
+
+    def restart(self):
+        old = self.namespace.pods()
+        self.namespace.must("rollout", "restart", WORKLOAD)
+        self.wait_replaced(old)
+
+    def replace_pod(self):
+        self.namespace.must("delete", "pod", min(self.namespace.pods()))
+        self.namespace.wait_rolled_out(WORKLOAD)
+
+    def addresses(self):
+        return {name: pod["status"]["podIP"] for name, pod in self.namespace.pods().items()}
+
+    def serf(self, *words):
+        return self.namespace.serf(WORKLOAD, *words)
+
+
+@pytest.fixture(scope="module")
+def lives(request, kubernetes, tmp_path_factory):
+    """{route: its future} for the selected routes. They run at the same time, because a rollout mostly waits."""
+    def live(route, directory):
+        namespace = Namespace(kubernetes, f"life-{route.__name__.lower()}", selector=PODS)
+        with Ledger(LEDGER_HOST) as ledger:
+            KeyLife(RealApplication(namespace, route, ledger, directory), ledger, directory).run()
+            namespace.must("delete", WORKLOAD, "--cascade=foreground")
+            return ledger.summary()
+    routes = [item.callspec.params["route"] for item in request.session.items if "lives" in item.fixturenames]
+    with ThreadPoolExecutor(len(routes)) as pool:
+        return {route: pool.submit(live, route, tmp_path_factory.mktemp(route.__name__)) for route in routes}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("route", ROUTES)
+def test_the_life_of_a_key_loses_no_event_and_never_runs_the_job_twice(lives, route, record_property):
+    record_property("the key's life had", lives[route].result())
+
+
+def test_no_pod_starts_without_a_key_and_a_job_joins_with_it(namespaces, tmp_path):
+    namespace = namespaces("late-secret", selector=PODS)
+    Kustomize(tmp_path, SERVER, KEYRING).deploy(namespace)
+
+    def wait_all_pending(what, condition):
+        wait_until(lambda: len(pods := namespace.pods()) == REPLICAS and all(map(condition, pods)), what, timeout_after(20))
+        assert {pod["status"]["phase"] for pod in namespace.pods().values()} == {"Pending"}
+    wait_all_pending("the pods wait for the Secret",
+                     lambda pod: pod in namespace.must("get", "events", "--field-selector=reason=FailedMount"))
+    set_secret(namespace, KEYRING_SECRET, {"keyring.json": ""})
+    wait_all_pending("the agents refuse the empty keyring",
+                     lambda pod: "serf keygen" in namespace.kubectl("logs", pod, "--container=serf").stdout)
+
+    namespace.must("delete", "secret", KEYRING_SECRET)
+    reader = Reader(namespace, "docs/sidecar.md", tmp_path)
+    reader.run(reader.commands[0])
+    namespace.wait_rolled_out(WORKLOAD)
+    pod = min(namespace.wait_one_cluster())
+    assert "Encrypted: true" in namespace.must("logs", pod, "--container=serf")
+    for name, files in (("serf", ["/keyring/keyring.json", "/secret/keyring.json"]), ("shop", [])):
+        found = namespace.must("exec", pod, f"--container={name}", "--", "sh", "-c", "ls /*/keyring* /dev/shm/* || true")
+        assert found.split() == files
+
+    job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "refresh", "labels": SELECTED}, "spec": {"template": {
+        "spec": {"restartPolicy": "Never", "containers": [container("serf wait -service=web && serf event refreshed")]}}}}
+    namespace.must("apply", "-k", write_application(tmp_path / "job", "shop", [job], **example(f"kustomization.yaml: {KEYRING}")))
+    namespace.must("wait", "--for=condition=complete", "job/refresh", "--timeout=150s")
+    wait_received(namespace, "refreshed")
+
+
+def test_the_manual_s_settings_make_one_cluster_of_two_namespaces(namespaces, tmp_path):
+    east, west = (namespaces(name, selector=PODS) for name in ("east", "west"))
+    variables = block_of_page("A seed node outside").replace("10.0.0.11", "serf-sidecar-shop-members.west")
+    values = block_of_page("values.yaml: machines").replace("10.0.0.11", "shop-serf-sidecar-members.east")
+    keyring = {"keyring.json": json.dumps([new_key()])}
+    for namespace, route, settings in (
+            (east, Kustomize, re.findall(r"SERF_AGENT_(\w+)=(.*)", variables)),
+            (west, LibraryChart, parse(values.replace("RELEASE", "shop"))[0]["cserf-sidecar"]["settings"])):
+        set_secret(namespace, KEYRING_SECRET, keyring)
+        route(tmp_path, SERVER, KEYRING, settings).deploy(namespace)
+        namespace.wait_rolled_out(WORKLOAD)
+    for namespace in (east, west):
+        wait_alive_members(namespace, 2 * REPLICAS)
+    east.serf(WORKLOAD, "event", "from-east")
+    wait_received(west, "from-east")
+
+
+# --- network policies ---
+
+OWN_POLICIES = {
+    "default-deny": {"podSelector": {"matchExpressions": [{"key": "outsider", "operator": "DoesNotExist"}]},
+                     "policyTypes": ["Ingress", "Egress"]},
+    "ingress-only": {"podSelector": {"matchLabels": {"app": "shop"}}, "policyTypes": ["Ingress"],
+                     "ingress": [{"ports": [{"port": 8080}]}]}}
+
+
+def open_paths(namespace):
+    """Returns which connections succeed between a pod of the application and one that no policy restricts."""
+    def connects(source, target, port):
+        address = namespace.get("pod", target)["status"]["podIP"]
+        return namespace.must("exec", source, "--container=shop", "--", "sh", "-c",
+                              f"nc -w 3 {address} {port} </dev/null >/dev/null; echo $?") == "0\n"
+    pod = min(namespace.pods())
+    paths = {"requests in": ("outsider", pod, 8080), "requests out": (pod, "outsider", 8080),
+             "gossip in": ("outsider", pod, 7946)}
+    return {name for name, path in paths.items() if connects(*path)}
+
+
+@pytest.mark.parametrize("route", ROUTES)
+@pytest.mark.parametrize("own, paths", [("default-deny", set()), ("ingress-only", {"requests in", "requests out"})],
+                         ids=list(OWN_POLICIES))
+def test_the_policy_for_gossip_joins_isolated_pods_and_changes_nothing_else(namespaces, tmp_path, request, route, own, paths):
+    namespace = namespaces(f"{own}-{route.__name__.lower()}", selector=PODS)
+    namespace.create({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": own},
+                      "spec": OWN_POLICIES[own]})
+    request.addfinalizer(lambda: policies.lift(namespace.cluster))
+    policies.enforce(namespace)
+    route(tmp_path, SERVER).deploy(namespace)
+    namespace.wait_rolled_out(WORKLOAD)
+    namespace.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "outsider", "labels": {"outsider": "true"}},
+                      "spec": {"containers": [SERVER]}})
+    namespace.must("wait", "--for=condition=ready", "pod/outsider", "--timeout=150s")
+    policies.enforce(namespace)
+    assert open_paths(namespace) == paths and alive_members(namespace) == 1
+
+    route(tmp_path, SERVER, allowed=OWN_POLICIES[own]["policyTypes"]).deploy(namespace)
+    policies.enforce(namespace)
+    wait_alive_members(namespace, REPLICAS)
+    pod = min(namespace.wait_one_cluster())
+    assert "Successfully contacted all live nodes" in namespace.serf(pod, "reachability")  # which needs UDP
+    namespace.serf(pod, "event", "allowed")
+    wait_received(namespace, "allowed")
+    assert open_paths(namespace) == paths

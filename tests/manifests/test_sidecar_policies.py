@@ -1,0 +1,61 @@
+"""The NetworkPolicies for a sidecar's gossip. tests/kubernetes/test_real_sidecar_security.py enforces them."""
+
+import json
+import re
+
+import pytest
+
+from chart import HELMS
+from manifests import must, parse, problems, require_tools
+from sidecar import PAGE
+from sidecar_routes import ROUTES, Kustomize, LibraryChart
+
+
+@pytest.fixture(scope="module", autouse=True)
+def tools():
+    require_tools()
+
+
+def policies_of(objects):
+    """Returns {direction: (the labels of the pods that it isolates, [(peers, ports)])}."""
+    def described(rule):
+        return rule.get("from", rule.get("to")), {(port.get("protocol", "TCP"), port["port"]) for port in rule["ports"]}
+    assert problems(objects) == []
+    return {direction: (item["spec"]["podSelector"]["matchLabels"], list(map(described, item["spec"][direction.lower()])))
+            for item in objects if item["kind"] == "NetworkPolicy" for direction in item["spec"]["policyTypes"]}
+
+
+def expected(directions=("Ingress", "Egress"), cluster="shop", **labels):
+    gossip = [{"podSelector": {"matchLabels": {"cserf/cluster": cluster}}}], {("TCP", 7946), ("UDP", 7946)}
+    dns = None, {("TCP", 53), ("UDP", 53), ("TCP", 5353), ("UDP", 5353)}
+    rules = {"Ingress": [gossip], "Egress": [gossip, dns]}
+    return {direction: ({"cserf/cluster": cluster, **labels}, rules[direction]) for direction in directions}
+
+
+@pytest.mark.parametrize("route", ROUTES)
+@pytest.mark.parametrize("allowed", [(), ("Ingress",), ("Egress",), ("Ingress", "Egress")], ids="+".join)
+def test_pods_are_isolated_only_in_the_directions_that_were_asked_for(tmp_path, route, allowed):
+    assert policies_of(route(tmp_path, allowed=allowed).objects()) == expected(allowed)
+
+
+def test_the_policies_follow_a_prefix_and_a_namespace(tmp_path):
+    base = Kustomize(tmp_path, allowed=("Ingress", "Egress")).path.relative_to(tmp_path)
+    (tmp_path / "kustomization.yaml").write_text(
+        json.dumps({"resources": [str(base)], "namePrefix": "live-", "namespace": "prod"}), "utf-8")
+    objects = parse(must("kubectl", "kustomize", tmp_path))
+    assert policies_of(objects) == expected(cluster="live-shop")
+    assert all(item["metadata"]["name"].startswith("live-shop") for item in objects)
+
+
+@pytest.mark.parametrize("helm", HELMS)
+def test_a_release_can_limit_the_policies_to_its_own_pods_and_still_admit_the_whole_cluster(tmp_path, helm):
+    chart = LibraryChart(tmp_path, allowed=("Ingress", "Egress"))
+    chart.values["cserf-sidecar"]["cluster"] = "24"
+    chart.values["cserf-sidecar"]["networkPolicy"]["matchLabels"] = {"app": "shop"}
+    assert policies_of(chart.objects(helm)) == expected(cluster="24", app="shop")
+
+
+def test_every_route_of_the_guide_ends_with_a_look_at_the_members():
+    routes = re.findall(r"(?ms)^#+ (?:Add the sidecar with \w+|A \w+ that you cannot edit)\n(.*?)\n\n(?=##)", PAGE)
+    endings = [text.rpartition("\n\n")[2] for text in routes]
+    assert len(endings) == 4 and all("-- serf members`" in text and "(#network-policies)" in text for text in endings)

@@ -1,0 +1,120 @@
+"""The whole life of a sidecar's key, with the steps of the manual's tables, under events and a running job.
+
+It runs on an `application` whose pods are real or emulated, and which has these methods:
+
+    set_secret(name, data), delete_secret(name)
+    deploy(key, settings), restart()    roll out, and wait until the old pods are gone
+    replace_pod()                       deletes a pod, and waits for its replacement
+    addresses()                         returns {pod: address}
+    serf(*words)                        returns the output of a command in one of the pods"""
+
+import base64
+import json
+import os
+import re
+import time
+import urllib.request
+
+from agents import timeout_after, wait_until
+from alert_rules import pending_alerts
+from kube_objects import HTTP_PORT
+from manual import sections
+from prometheus import parse_page
+from sidecar_routes import KEYRING, KEYRING_SECRET, REPLICAS, VARIABLE, VARIABLE_SECRET
+
+REPORTED_AFTER_S = 110  # The kubelet takes up to 90 s to update a mounted Secret, and the agent reads it twice.
+STALE_ALERT = 'alertname="SerfKeyringSourceStale"'
+
+
+def new_key():
+    return base64.b64encode(os.urandom(32)).decode()
+
+
+def steps_of(page, heading):
+    """Returns the second column of a table with three numbered rows."""
+    steps = re.findall(r"(?m)^\| \d \| (.*?) \|", sections(page)[heading])
+    assert len(steps) == 3
+    return steps
+
+
+def fetch(address, path):
+    with urllib.request.urlopen(f"http://{address}:{HTTP_PORT}{path}", timeout=20) as response:
+        return response.read()
+
+
+def reports_stale_source(address):
+    return any(finding["kind"] == "stale-keyring-source" for finding in json.loads(fetch(address, "/v1/findings"))["findings"])
+
+
+class KeyLife:
+    def __init__(self, application, ledger, directory):
+        self.application, self.ledger, self.directory = application, ledger, directory
+        self.keys = {"OLD": new_key(), "NEW": new_key()}
+
+    def run(self):
+        self.step(self.application.deploy, None, {})
+        self.encrypt()
+        self.rotate()
+        self.restore_old_secret()
+        self.move_to_variable_and_back()
+
+    def step(self, action, *arguments):
+        """Takes a step, and then replaces a pod, as an eviction might at any time."""
+        print(time.strftime("%T"), self.directory.name, action.__name__, *arguments)
+        action(*arguments)
+        self.check()
+        self.application.replace_pod()
+        self.check()
+
+    def check(self):
+        pods = self.application.addresses()
+        assert len(pods) == REPLICAS
+        self.ledger.check(pods)
+        assert not any(map(reports_stale_source, pods.values()))
+
+    def check_only_key(self, name):
+        listed = self.application.serf("keys", "-list")
+        assert re.findall(r"(\S+=) +\[(\d+)/", listed) == [(self.keys[name], str(REPLICAS))], listed
+
+    def set_keyring(self, *names):
+        self.application.set_secret(KEYRING_SECRET, {"keyring.json": json.dumps([self.keys[name] for name in names])})
+
+    def encrypt(self):
+        steps = [{key: json.loads(value) for key, value in re.findall(r"`(\w+)`(?: = (\w+))?", settings)}
+                 for settings in steps_of("encryption.md", "Encrypt a running cluster")]
+        self.step(self.set_keyring, "OLD")
+        self.step(self.application.deploy, KEYRING, steps[0])
+        self.step(self.application.deploy, None, {})
+        for settings in steps:
+            self.step(self.application.deploy, KEYRING, settings)
+        self.check_only_key("OLD")
+
+    def rotate(self):
+        for names in steps_of("kubernetes.md", "Encryption"):
+            self.step(self.set_keyring, *json.loads(names.strip("`")))
+            self.step(self.application.restart)
+        self.check_only_key("NEW")
+
+    def set_keyring_and_wait(self, name, is_stale):
+        pods = self.application.addresses()
+        self.set_keyring(name)
+        for pod, address in pods.items():
+            wait_until(lambda address=address: reports_stale_source(address) == is_stale,
+                       f"{pod} reports a stale Secret: {is_stale}", timeout_after(REPORTED_AFTER_S))
+        alerts = pending_alerts(self.directory, {pod: parse_page(fetch(address, "/metrics")) for pod, address in pods.items()})
+        assert (STALE_ALERT in alerts) == is_stale, alerts
+
+    def restore_old_secret(self):
+        """No pod is replaced until the Secret has been repaired, because it could not join. That is what the alert is for."""
+        self.set_keyring_and_wait("OLD", True)
+        self.step(self.set_keyring_and_wait, "NEW", False)
+
+    def move_to_variable_and_back(self):
+        self.step(self.application.set_secret, VARIABLE_SECRET, {"SERF_AGENT_ENCRYPT_KEY": self.keys["NEW"]})
+        self.step(self.application.deploy, VARIABLE, {})
+        self.step(self.application.delete_secret, KEYRING_SECRET)
+        self.check_only_key("NEW")
+        self.step(self.set_keyring, "NEW")
+        self.step(self.application.deploy, KEYRING, {})
+        self.step(self.application.delete_secret, VARIABLE_SECRET)
+        self.check_only_key("NEW")

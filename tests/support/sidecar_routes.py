@@ -1,0 +1,109 @@
+"""One application by each of the three routes of docs/sidecar.md, with that page's recipes for keys and network policies."""
+
+import json
+import re
+import tempfile
+from pathlib import Path
+
+from manifests import must, parse, pod_of
+from sidecar import PAGE, application_chart, block_of_page, example, third_party_chart, write_application
+
+REPLICAS = 3
+KEYRING, VARIABLE = "a keyring", "encryption"  # as in the titles of the recipes
+KEYRING_SECRET, VARIABLE_SECRET = "shop-serf-sidecar-keyring", "shop-serf-sidecar-secrets"
+# {direction: (its component, its values)}
+POLICIES = {direction: (component, parse(values)[0])
+            for direction, component, values in re.findall(r"(?m)^\| (\w+gress) \| `(.*?)` \| `(.*?)` \|$", PAGE)}
+
+
+def as_variables(settings):
+    return {f"SERF_AGENT_{key.upper()}": json.dumps(value) if isinstance(value, bool) else value
+            for key, value in settings.items()}
+
+
+def replace_in(path, old, new):
+    text = path.read_text("utf-8")
+    assert old in text
+    path.write_text(text.replace(old, new), "utf-8")
+
+
+class Route:
+    """The Deployment `shop` in the cluster `shop`. `key` is KEYRING, VARIABLE or None, and `allowed` has the directions
+    in which a policy allows gossip. Each route can return its `objects`, and `deploy` them to a real namespace."""
+
+    def __init__(self, directory, container=None, key=None, settings=(), allowed=()):
+        self.directory = Path(tempfile.mkdtemp(dir=directory))
+        self.write(container or {"name": "shop", "image": "shop"}, key, dict(settings), allowed)
+
+
+class Kustomize(Route):
+    def write(self, container, key, settings, allowed):
+        item = example("deployment.yaml")
+        item["spec"]["replicas"] = REPLICAS
+        pod_of(item)["spec"]["containers"] = [container]
+        components = example(f"kustomization.yaml: {key}" if key else "kustomization.yaml")["components"]
+        components += [f"cserf/kubernetes/components/{POLICIES[direction][0]}" for direction in allowed]
+        generator, = example("kustomization.yaml: settings")["configMapGenerator"]
+        generator["literals"] = list(map("=".join, as_variables(settings).items()))
+        self.path = write_application(self.directory / "shop", "shop", [item], components=components,
+                                      configMapGenerator=[generator] if settings else [])
+
+    def objects(self):
+        return parse(must("kubectl", "kustomize", self.path))
+
+    def deploy(self, namespace):
+        namespace.must("apply", "-k", self.path)
+
+
+class Chart(Route):
+    others = ()  # the objects that are applied beside the release
+
+    def arguments(self):
+        path = self.directory / "values.json"
+        path.write_text(json.dumps(self.values), "utf-8")
+        return "shop", self.path, f"--values={path}"
+
+    def objects(self, helm="helm"):
+        return [*parse(must(helm, "template", *self.arguments())), *self.others]
+
+    def deploy(self, namespace):
+        namespace.helm("upgrade", "--install", *self.arguments())
+        for item in self.others:
+            namespace.must("apply", "--filename=-", input=json.dumps(item))
+
+
+class LibraryChart(Chart):
+    def write(self, container, key, settings, allowed):
+        self.path = application_chart(self.directory)
+        template = self.path / "templates/deployment.yaml"
+        replace_in(template, "\nspec:\n", f"\nspec:\n  replicas: {REPLICAS}\n")
+        replace_in(template, "{name: shop, image: shop}\n",
+                   f"{json.dumps(container)}\n" + block_of_page(f"templates/deployment.yaml: {KEYRING}"))
+        self.values = example(f"values.yaml: {key}") if key else {"cserf-sidecar": {}}
+        self.values["cserf-sidecar"]["settings"] = settings
+        for direction in allowed:
+            self.values["cserf-sidecar"].setdefault("networkPolicy", {}).update(POLICIES[direction][1]["networkPolicy"])
+
+
+class ThirdPartyChart(Chart):
+    def write(self, container, key, settings, allowed):
+        self.path = third_party_chart(self.directory, container)
+        replace_in(self.path / "templates/deployment.yaml", "replicas: 2", f"replicas: {REPLICAS}")
+        self.values = example("values.yaml: a third party's chart")
+        agent, = self.values["extraInitContainers"]
+        agent["env"] += [{"name": name, "value": value} for name, value in as_variables(settings).items()]
+        recipe = key and example(f"values.yaml: a third party's chart with {key}")
+        if key == VARIABLE:
+            agent["env"] += recipe
+        elif key == KEYRING:
+            additions, = recipe.pop("extraInitContainers")
+            agent.update(additions, env=agent["env"] + additions["env"])
+            self.values.update(recipe)
+        self.others = [example("service.yaml: a third party's chart")]
+        if allowed:
+            policy = example("networkpolicy.yaml: a third party's chart")
+            policy["spec"]["policyTypes"] = [each for each in policy["spec"]["policyTypes"] if each in allowed]
+            self.others.append(policy)
+
+
+ROUTES = (Kustomize, LibraryChart, ThirdPartyChart)
