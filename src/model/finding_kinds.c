@@ -90,7 +90,7 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
     [FINDING_SERVICE_FAILING] = {.name = "service-failing", .fix =
         "`serf status -all` shows why each check fails. To read a check's output, run `serf status` "
         "on its member.",
-        .properties = FINDING_IS_FROM_TAGS, .subject_key = "service"},
+        .properties = FINDING_IS_FROM_TAGS, .subject_key = "service", .members_label = "failing"},
     [FINDING_MAINTENANCE] = {.name = "maintenance", .fix =
         "The drain of a rollout or of `serf maint -run` ends by itself. Only maintenance that was "
         "enabled by hand needs `serf maint -disable` there, with `-service=NAME` for a service.",
@@ -119,21 +119,21 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
     [FINDING_ADDRESS_FAMILY] = {.name = "address-family", .fix =
         "Use one address family for `bind` and `advertise` on all members, or give every "
         "machine both and bind to `[::]`.",
-        .properties = FINDING_CAUSES_FAILURE},
+        .properties = FINDING_CAUSES_FAILURE, .members_label = "affected"},
     [FINDING_NOT_LISTED] = {.name = "not-listed", .fix =
         "Look for the reason in the log of that peer. Programs that embed Serf, such as Nomad "
         "and Consul, can refuse members that are not their own."},
     [FINDING_SERVICE_DOWN] = {.name = "service-down", .fix =
         "Start an instance. If the service is meant to be gone, run `serf force-leave -prune NAME` "
         "for each member that had it.",
-        .properties = FINDING_IS_FROM_TAGS, .subject_key = "service"},
+        .properties = FINDING_IS_FROM_TAGS, .subject_key = "service", .members_label = "affected"},
     [FINDING_MISSING] = {.name = "missing", .fix =
         "Start the agent there, or check its network. To remove it permanently, run `serf "
         "force-leave -prune NAME`."},
     [FINDING_JOB_FAILING] = {.name = "job-failing", .fix =
         "Look for the reason in the output of `serf run` on that member. After the repair, "
         "restart that command.",
-        .properties = FINDING_IS_FROM_TAGS, .subject_key = "job"},
+        .properties = FINDING_IS_FROM_TAGS, .subject_key = "job", .members_label = "affected"},
     [FINDING_PROXY_FAILING] = {.name = "proxy-failing", .fix =
         "Look for the reason with `journalctl -u 'serf-proxy*'` there.",
         .subject_key = "service"},
@@ -153,7 +153,7 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         .subject_key = "job"},
     [FINDING_TAGS_REJECTED] = {.name = "tags-rejected", .fix =
         "Upgrade every member to cserf 0.11.0 or later, or declare fewer services on each machine.",
-        .properties = FINDING_IS_FROM_TAGS},
+        .properties = FINDING_IS_FROM_TAGS, .members_label = "rejected by"},
     [FINDING_SEED_REFUSES] = {.name = "seed-refuses", .fix =
         "Compare `serf keys -list` and `label` on both sides. After a key rotation, pods need the "
         "new key in their Secret, and a restart. If that address belongs to another cluster, "

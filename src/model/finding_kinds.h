@@ -80,6 +80,9 @@ struct finding_kind_info {
     unsigned properties; /* a set of enum finding_property */
     /* The JSON field for what a finding is about besides members, such as "service", or NULL. */
     const char *subject_key;
+    /* The word before the list of its members, such as "failing". It is NULL if the finding's text
+     * leaves no doubt about them. The web UI has a copy. */
+    const char *members_label;
 };
 
 extern const struct finding_kind_info finding_kinds[FINDING_KINDS];

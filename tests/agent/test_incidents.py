@@ -83,13 +83,14 @@ def test_a_failing_service_has_its_start_and_reason_on_every_member(cluster):
         wait_output(web, "All 3 members agree", "status", "-all")
         wait_output(web, "db-2 joined", "history")
     failing = rf"Service db is failing on 2 members; 0 of 2 instances are healthy \(since {TIME}\)"
-    wait_output(web, failing, "status")
+    for flags in ([], ["-all"]):
+        wait_output(web, failing + r"\n +failing:\n +db-1, db-2\n", "status", *flags)
     shown = wait_output(web, rf"db-\d, db-\d: Check of service db is failing: .*refused \(since {TIME}\)\n",
                         "status", "-all")
     assert shown.count("Finding ") - shown.count(" slow,") - shown.count(" paused,") == 1, shown
-    wait_output(web, failing + ": db-1, db-2: .*connection refused\n", "status", "-all", "-check")
+    wait_output(web, failing + "; failing: db-1, db-2: .*connection refused\n", "status", "-all", "-check")
     assert web.run("status", "-all", "-check").returncode == 2
-    wait_output(web, "0 of 2 instances are healthy: db-1, db-2\n", "history")
+    wait_output(web, "0 of 2 instances are healthy; failing: db-1, db-2\n", "history")
     with socket.create_server(("127.0.0.1", port), backlog=1000):
         wait_output(databases[0], r"Service db is failing on .*refused\n(.*\n)*.*ended after \S+: Service db", "history")
 

@@ -8,6 +8,7 @@ import re
 import signal
 import threading
 import urllib.request
+from pathlib import Path
 
 import pytest
 
@@ -413,6 +414,16 @@ def test_a_thousand_members_fit_also_on_a_phone(start):
     page.browser.set_screen(390, 844, dark=True)
     page.wait("document.documentElement.scrollWidth", 390)
     assert page.browser.complaints == []
+
+
+def test_the_members_of_a_finding_have_the_same_label_as_in_the_status(start):
+    table = (Path(__file__).parents[2] / "src/model/finding_kinds.c").read_text("utf-8")
+    labels = dict(re.findall(r'\.name = "([\w-]+)"[^}]*\.members_label = "(.*)"', table))
+    assert labels["service-failing"] == "failing"
+    _, _, page = start()
+    for kind, start_of_list in [("failed", ""), *((kind, f"{label}: ") for kind, label in labels.items())]:
+        page.show([member(kind)], [finding(kind, "A problem", urgent=True) | {"members": ["a", "b"], "count": 2}])
+        page.wait_texts("#remedy .name", [start_of_list + "a, b"])
 
 
 def test_it_retries_after_an_unanswered_request(cluster, start):

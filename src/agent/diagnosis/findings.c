@@ -296,7 +296,10 @@ void finding_append_description(struct buffer *out, const struct finding *findin
     const struct finding_members *members = &finding->members;
     size_t named = members->count > 1 ? members->name_count : 0;
     named = named < DESCRIBED_NAMES_MAX ? named : DESCRIBED_NAMES_MAX;
+    const char *label = finding_kinds[finding->kind].members_label;
     buffer_append_span(out, finding_public_text(finding));
+    if (named > 0 && label)
+        buffer_printf(out, "; %s", label);
     for (size_t i = 0; i < named; i++) {
         buffer_append_text(out, i == 0 ? ": " : ", ");
         buffer_append_span(out, members->names[i]);

@@ -274,9 +274,7 @@ static void write_problem(const json_t *kind, const json_t *problem, struct styl
     status_write_title(problem, text);
     if (count < 2 || json_array_size(members) == 0)
         return;
-    styled_column(text, STATUS_ALL_VALUE_COLUMN + 2);
-    status_write_names(members, NAMES_SHOWN, (size_t)count, text);
-    styled_end_line(text);
+    status_write_members(problem, STATUS_ALL_VALUE_COLUMN + 2, NAMES_SHOWN, text);
 }
 
 /* Writes the problems that are, or are not, checks of services. Each list has its own limit. */

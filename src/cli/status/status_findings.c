@@ -87,12 +87,34 @@ static void write_counts(const struct status_report *report, struct styled_text 
     styled_end_line(text);
 }
 
+static const char *members_label_of(const json_t *finding)
+{
+    return finding_kind_named(text_of(finding, "kind"))->members_label;
+}
+
+void status_write_members(const json_t *finding, size_t column, size_t shown,
+                          struct styled_text *text)
+{
+    const char *label = members_label_of(finding);
+    if (label) {
+        styled_column(text, column);
+        styled_printf(text, STYLE_PLAIN, "%s:", label);
+        styled_end_line(text);
+    }
+    styled_column(text, column);
+    status_write_names(json_object_get(finding, "members"), shown,
+                       (size_t)json_integer_value(json_object_get(finding, "count")), text);
+    styled_end_line(text);
+}
+
 void status_write_culprits(const json_t *finding, size_t fewest, struct styled_text *text)
 {
     const json_t *names = json_object_get(finding, "members");
     size_t count = (size_t)json_integer_value(json_object_get(finding, "count"));
     if (json_array_size(names) == 0 || count < fewest)
         return;
+    if (members_label_of(finding))
+        styled_printf(text, STYLE_PLAIN, "; %s", members_label_of(finding));
     styled_put(text, STYLE_PLAIN, span_text(": "));
     status_write_names(names, NAMES_PER_LINE, count, text);
 }
@@ -165,12 +187,8 @@ static void write_group(const json_t *group, struct styled_text *text)
     const json_t *first = json_array_get(group, 0), *names = json_object_get(first, "members");
     SCOPED(json_decrefp) json_t *rest = json_array();
     write_examples(group, rest, text);
-    if (json_array_size(names) > 1) {
-        styled_column(text, 2);
-        status_write_names(names, NAMES_SHOWN,
-                           (size_t)json_integer_value(json_object_get(first, "count")), text);
-        styled_end_line(text);
-    }
+    if (json_array_size(names) > 1)
+        status_write_members(first, 2, NAMES_SHOWN, text);
     if (json_array_size(rest) > 0)
         write_rest(rest, text);
     styled_column(text, 2);

@@ -22,8 +22,12 @@ status_filter status_is_flapping;
 void status_write_what(const json_t *finding, struct styled_text *text);
 /* The same, and ends the line. */
 void status_write_title(const json_t *finding, struct styled_text *text);
-/* Writes ": a, b and 7 more" if the finding is about at least `fewest` members. Its text names a
- * single one. Accepts NULL. */
+/* Writes up to `shown` members of a finding as a line. Scripts may read that line, so a label such
+ * as "failing:" goes above it. */
+void status_write_members(const json_t *finding, size_t column, size_t shown,
+                          struct styled_text *text);
+/* Continues the finding's sentence with its members, if it is about at least `fewest`. Its text
+ * names a single one. Accepts NULL. */
 void status_write_culprits(const json_t *finding, size_t fewest, struct styled_text *text);
 /* Writes one line: the most urgent finding and its members, or the member count if there is none. */
 void status_write_headline(const struct status_report *report, struct styled_text *text);

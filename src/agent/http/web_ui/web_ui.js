@@ -385,10 +385,15 @@ function drawCounts() {
 
 const coded = text => text.split("`").map((part, i) => i % 2 ? make("code", "", part) : part);
 
+// The same as members_label in finding_kinds.c.
+const MEMBERS_LABELS = {"service-failing": "failing", "service-down": "affected", "job-failing": "affected",
+  "address-family": "affected", "tags-rejected": "rejected by"};
+
 // Returns the members that a finding is about, and its fix.
-function explain({members: all, count, remedy}) {
+function explain({kind, members: all, count, remedy}) {
+  const label = kind in MEMBERS_LABELS ? `${MEMBERS_LABELS[kind]}: ` : "";
   const listed = [...all].sort(names.compare).slice(0, 8), more = count > listed.length ? ` and ${number(count - listed.length)} more` : "";
-  return [...listed.length > 1 ? [make("p", "name", listed.join(", ") + more)] : [], make("p", "", ...coded(remedy))];
+  return [...listed.length > 1 ? [make("p", "name", label + listed.join(", ") + more)] : [], make("p", "", ...coded(remedy))];
 }
 
 // Groups the findings that say the same about many services, by the rule of `serf status`.
