@@ -86,6 +86,12 @@ void advise_about_error(enum error_code code, const char *suffix)
         advise("%s%s", fix, suffix);
 }
 
+void advise_about_truncation(struct span member, const char *truncation)
+{
+    if (truncation)
+        advise("the output from '%.*s' %s", SPAN_PRINT(member), truncation);
+}
+
 void advise_about_format(const char *name)
 {
     if (strcmp(name, "text") != 0 && strcmp(name, "json") != 0)

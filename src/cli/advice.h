@@ -24,6 +24,9 @@ bool stderr_is_terminal(void);
 /* Prints the fix for an error code, followed by `suffix`. Prints nothing if no fix is known. */
 void advise_about_error(enum error_code code, const char *suffix);
 
+/* Says that a member's output is incomplete, unless `truncation` (query_output.h) is NULL. */
+void advise_about_truncation(struct span member, const char *truncation);
+
 /* Prints the valid values of -format, unless `name` is one of them. */
 void advise_about_format(const char *name);
 

@@ -1,4 +1,4 @@
-"""What the member that asks a query learns about a handler that fails."""
+"""What the member that asks a query learns about a handler that fails or prints too much."""
 
 import json
 import signal
@@ -6,6 +6,8 @@ import signal
 import pytest
 
 from agents import OURS, wait_until
+from http_api import Api
+from previous import previous_release
 
 HANDLERS = [
     "query:fails=set -x; true hunter2; exit 3",
@@ -52,3 +54,44 @@ def test_the_last_lines_of_a_failed_handler_are_logged_without_secrets(cluster):
     agent.wait_log(r"\[ERR\] agent: Output of failed script '.*': \.\.\..{900,1500}2000\\nGET https://\*+@host/file\?\*+"
                    r"\\nnot\\x1bfound$")
     assert not agent.log_lines("hunter2|quiet3|pass1|token=t2")
+
+
+@pytest.mark.parametrize("script, limit, fix", [
+    ("seq 500", 1024, "raise query_response_size_limit"),
+    ("seq 500; exit 3", 1024, "raise query_response_size_limit"),
+    ("seq 500", 50, "raise query_response_size_limit"),
+    ("seq 5000", 20000, "last 8192 bytes"),
+    ("seq 5000; exit 3", 20000, "last 8192 bytes"),
+    ("seq 500", 4096, None),
+    ("seq 5; exit 3", 1024, None),
+    ("true", 1024, None),
+])
+def test_a_query_says_whether_the_output_was_truncated(cluster, script, limit, fix):
+    agent = cluster.agent(OURS, "a", f"-event-handler=query:q={script}", config={"query_response_size_limit": limit})
+    done = agent.run("query", "-until-complete", "-timeout=60s", "q")
+    assert done.returncode == ("exit" in script) and "truncated" not in done.stdout
+    assert fix in done.stderr if fix else "truncated" not in done.stderr
+    answer = ask(agent, "q")
+    assert answer.get("Truncated") == (["a"] if fix else None)
+    assert "truncated" not in str(answer.get("Statuses"))
+
+    def line_of_api():
+        line = Api(agent).start_query("/v1/query/q?timeout=300ms")()["a"]
+        return line.get("error") != "timeout" and line
+    line = wait_until(line_of_api, "the handler has exited")
+    assert line["truncated"] and fix in line["message"] if fix and "exit" not in script else "truncated" not in line
+
+
+@pytest.mark.parametrize("words", [["deploy", "web", "v1"], ["query", "-service=web", "-rolling", "deploy-web"]])
+def test_a_rollout_says_that_the_output_was_truncated(cluster, words):
+    agent = cluster.agent(OURS, "a", "-event-handler=query:deploy-web=seq 500; exit 3", config={"services": {"web": 80}})
+    done = agent.run(words[0], "-min-healthy=0", "-settle=0", *words[1:])
+    assert done.returncode == 1 and "'a' was truncated" in done.stderr and "truncated" not in done.stdout
+
+
+def test_the_last_release_sends_the_same_lines_and_its_truncation_is_noticed(cluster):
+    handler = "-event-handler=query:q=seq 500"
+    agent = cluster.agent(OURS, "a", handler)
+    cluster.grow(previous_release(), "b", handler, join=[agent])
+    answer = ask(agent, "q")
+    assert sorted(answer["Truncated"]) == ["a", "b"] and answer["Statuses"]["a"] == answer["Statuses"]["b"]

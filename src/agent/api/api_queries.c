@@ -7,6 +7,7 @@
 #include "api_internal.h"
 
 #include "array.h"
+#include "query_output.h"
 #include "query_plan.h"
 
 #include <stdlib.h>
@@ -18,6 +19,7 @@ struct responder {
     bool settled;     /* it has its line */
     bool has_status;  /* a handler has exited without a response */
     uint8_t status;
+    const char *truncation; /* static; why a successful handler's output is missing, or NULL */
 };
 
 struct api_query {
@@ -88,6 +90,16 @@ static struct json_writer begin_line(struct buffer *out, struct span from)
     return json;
 }
 
+static void write_truncation(struct json_writer *json, const char *truncation)
+{
+    BUFFER(message, API_ERROR_SIZE_MAX);
+    if (!truncation)
+        return;
+    buffer_printf(&message, "the output %s", truncation);
+    json_field_bool(json, "truncated", true);
+    json_field_string(json, "message", buffer_span(&message));
+}
+
 static void send_line(struct api_query *query, struct json_writer *json)
 {
     json_end_object(json);
@@ -113,6 +125,7 @@ static void give_up_on(struct api_query *query, struct responder *responder, con
     json_field_text(&json, "error", responder->has_status ? "no-response" : reason);
     if (responder->has_status)
         json_field_uint(&json, "status", responder->status);
+    write_truncation(&json, responder->truncation);
     send_line(query, &json);
     settle(query, responder);
 }
@@ -154,6 +167,7 @@ void api_queries_on_reply(struct api_server *server, const struct effect *event)
     } else if (event->kind == EFFECT_QUERY_RESPONSE) {
         struct json_writer json = begin_line(&line, event->answer.from);
         json_field_payload(&json, event->answer.payload);
+        write_truncation(&json, query_response_truncation(event->answer.payload));
         send_line(query, &json);
         if (responder)
             settle(query, responder);
@@ -162,6 +176,9 @@ void api_queries_on_reply(struct api_server *server, const struct effect *event)
          * application has answered. */
         responder->has_status = true;
         responder->status = event->answer.status;
+        struct span output = event->answer.payload;
+        if (responder->status == 0) /* the API never has the output of a failed handler */
+            responder->truncation = query_status_truncation(0, &output);
     }
     finish_if_settled(query);
 }

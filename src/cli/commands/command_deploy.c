@@ -4,6 +4,7 @@
 #include "catch_up.h"
 #include "completion.h"
 #include "nearest_word.h"
+#include "query_output.h"
 #include "release_version.h"
 #include "rollback_advice.h"
 #include "rolling_query.h"
@@ -76,7 +77,7 @@ static FILE *progress_of(const struct deploy *deploy)
     return deploy->client.json_output ? stderr : stdout;
 }
 
-static void print_output(void *deploy, struct span from, struct span output)
+static void print_output(struct deploy *deploy, struct span from, struct span output)
 {
     FILE *progress = progress_of(deploy);
     output = span_trim_end(output, "\r\n");
@@ -110,9 +111,9 @@ static void print_journal_hint(FILE *progress, struct span from, const char *ser
 
 /* The error of the rollout states the exit status. The shipped handler names the journal itself, but
  * hide_failed_query_output leaves at most one line, which is the agent's. */
-static void on_status(void *context, struct span from, uint8_t status, struct span output)
+static void print_status(struct deploy *deploy, struct span from, uint8_t status,
+                         struct span output)
 {
-    struct deploy *deploy = context;
     output = span_trim_end(output, "\r\n");
     if (status != 0 && span_contains(output, "\n")) {
         print_failed_output(progress_of(deploy), from, output);
@@ -121,6 +122,19 @@ static void on_status(void *context, struct span from, uint8_t status, struct sp
     print_output(deploy, from, output);
     if (status != 0)
         print_journal_hint(progress_of(deploy), from, deploy->service);
+}
+
+static void on_response(void *deploy, struct span from, struct span output)
+{
+    print_output(deploy, from, output);
+    advise_about_truncation(from, query_response_truncation(output));
+}
+
+static void on_status(void *deploy, struct span from, uint8_t status, struct span output)
+{
+    const char *truncation = query_status_truncation(status, &output);
+    print_status(deploy, from, status, output);
+    advise_about_truncation(from, truncation);
 }
 
 static void print_rollback(const struct deploy *deploy, const struct rollout *rollout)
@@ -226,7 +240,7 @@ static bool roll(struct deploy *deploy, struct span filters, struct rollout *rol
                                     .request_ack = true,
                                     .statuses = true};
     const struct query_observer observer = {
-        .context = deploy, .response = print_output, .status = on_status};
+        .context = deploy, .response = on_response, .status = on_status};
     const struct rolling_query rolling = {&deploy->client, deploy->service, &query, &observer,
                                           progress_of(deploy)};
     if (deploy->catch_up)

@@ -4,6 +4,7 @@
  * everything that cserf adds to the text format goes to standard error. */
 #include "client_options.h"
 #include "query_json.h"
+#include "query_output.h"
 #include "query_run.h"
 #include "responders.h"
 #include "rolling_query.h"
@@ -129,34 +130,43 @@ static void print_answer(FILE *to, const char *kind, struct span from, const cha
     fflush(to);
 }
 
+/* `truncation` comes from query_output.h, and may be NULL. */
+static void note_truncation(struct query_state *state, struct span from, const char *truncation)
+{
+    advise_about_truncation(from, truncation);
+    if (truncation && state->json)
+        query_json_add_truncated(&state->results, from);
+}
+
 static void on_response(void *context, struct span from, struct span payload)
 {
     struct query_state *state = context;
     state->responses++;
     if (state->options->until_complete || state->names_silent)
         responders_mark(&state->responders, from, RESPONDER_ANSWERED);
-    if (state->json) {
+    if (state->json)
         query_json_add_response(&state->results, from, payload);
-        return;
-    }
-    print_answer(stdout, "Response", from, "': ", payload);
+    else
+        print_answer(stdout, "Response", from, "': ", payload);
+    note_truncation(state, from, query_response_truncation(payload));
 }
 
 /* Exit statuses go to standard error, so that scripts that parse Serf's output do not see them. */
 static void on_status(void *context, struct span from, uint8_t status, struct span output)
 {
     struct query_state *state = context;
+    const char *truncation = query_status_truncation(status, &output);
     char kind[32];
     state->statuses++;
     state->failures += status != 0;
     if (state->options->until_complete || state->names_silent)
         responders_mark(&state->responders, from, RESPONDER_ANSWERED);
-    if (state->json) {
-        query_json_add_status(&state->results, from, status, output);
-        return;
-    }
     snprintf(kind, sizeof kind, "Exit status %u", status);
-    print_answer(stderr, kind, from, output.size > 0 ? "': " : "'", output);
+    if (state->json)
+        query_json_add_status(&state->results, from, status, output);
+    else
+        print_answer(stderr, kind, from, output.size > 0 ? "': " : "'", output);
+    note_truncation(state, from, truncation);
 }
 
 static void on_gone(void *context, struct span name)

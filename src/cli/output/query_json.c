@@ -13,6 +13,7 @@ void query_json_init(struct query_json *results)
     buffer_init(&results->acks, RESULTS_SIZE_MAX);
     buffer_init(&results->responses, RESULTS_SIZE_MAX);
     buffer_init(&results->statuses, RESULTS_SIZE_MAX);
+    buffer_init(&results->truncated, RESULTS_SIZE_MAX);
 }
 
 void query_json_fini(struct query_json *results)
@@ -20,6 +21,7 @@ void query_json_fini(struct query_json *results)
     buffer_fini(&results->acks);
     buffer_fini(&results->responses);
     buffer_fini(&results->statuses);
+    buffer_fini(&results->truncated);
 }
 
 void query_json_add_ack(struct query_json *results, struct span from)
@@ -42,12 +44,17 @@ void query_json_add_status(struct query_json *results, struct span from, uint8_t
     msgpack_write_string(&results->statuses, output);
 }
 
-static void write_acks(struct json_writer *json, struct span acks)
+void query_json_add_truncated(struct query_json *results, struct span from)
 {
-    struct msgpack_reader reader = msgpack_reader_of(acks);
+    msgpack_write_string(&results->truncated, from);
+}
+
+static void write_names(struct json_writer *json, const char *key, struct span names)
+{
+    struct msgpack_reader reader = msgpack_reader_of(names);
     struct span from;
-    json_key(json, "Acks");
-    if (acks.size == 0) {
+    json_key(json, key);
+    if (names.size == 0) {
         json_write_null(json); /* as Go encodes a nil slice */
         return;
     }
@@ -92,16 +99,18 @@ bool query_json_write(const struct query_json *results, struct buffer *out, stru
 {
     struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
     json_begin_object(&json);
-    write_acks(&json, buffer_span(&results->acks));
+    write_names(&json, "Acks", buffer_span(&results->acks));
     bool good = write_responses(&json, results);
     if (results->statuses.size > 0)
         write_statuses(&json, buffer_span(&results->statuses));
+    if (results->truncated.size > 0)
+        write_names(&json, "Truncated", buffer_span(&results->truncated));
     if (results->write_more)
         results->write_more(&json, results->context);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
     if (good && !out->failed && !results->acks.failed && !results->responses.failed &&
-        !results->statuses.failed)
+        !results->statuses.failed && !results->truncated.failed)
         return true;
     return buffer_refuse(error, "not enough memory for the responses");
 }

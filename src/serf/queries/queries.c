@@ -2,6 +2,7 @@
  * one is wanted, and handed to the application if their filters select this member. An answer goes
  * straight to whom it concerns, and, where the query says so, also through a few other members. */
 #include "key_queries.h"
+#include "query_output.h"
 #include "serf_internal.h"
 #include "turn_message.h"
 
@@ -10,7 +11,7 @@
 enum { FILTER_NODE = 0, FILTER_TAG = 1 };
 
 enum {
-    STATUS_OVERHEAD_MAX = 64, /* bytes around the output of a command, without names */
+    STATUS_OVERHEAD_MAX = 64, /* bytes around the output, with the marker but without names */
     RELAY_OVERHEAD_MAX = 96,  /* around a relayed message, likewise */
 };
 
@@ -255,7 +256,13 @@ static void send_status(struct serf *serf, struct open_query *query, uint8_t sta
 {
     BUFFER(message, USER_MESSAGE_MAX);
     BUFFER(error, 256);
-    output = last_lines(output, room_for_output(serf, query));
+    BUFFER(marked, USER_MESSAGE_MAX);
+    struct span tail = last_lines(output, room_for_output(serf, query));
+    if (tail.size < output.size) {
+        buffer_append_text(&marked, QUERY_OUTPUT_MARKER);
+        buffer_append_span(&marked, tail);
+        output = marked.failed ? span_text(QUERY_OUTPUT_MARKER) : buffer_span(&marked);
+    }
     if (query_response_encode(serf, query,
                               QUERY_FLAG_STATUS | (uint32_t)status << QUERY_STATUS_SHIFT, output,
                               &message)) {

@@ -1,6 +1,7 @@
 /* Tests how a member handles incoming queries (Serf specification, 5.2 to 5.5). */
 #include "unit_test.h"
 
+#include "query_output.h"
 #include "serf_node.h"
 
 enum { ORIGINATOR = 99 };
@@ -229,7 +230,8 @@ TEST(status_carries_the_tail_of_long_output)
         serf_report_status(node->serf, node->network->now, 1, 1, span_make(output, sizeof output));
         host_drain(node->network, node->host);
         const struct sent_serf_message *sent = serf_node_last_sent(node, SERF_QUERY_RESPONSE);
-        assert_in_range(sent->payload_size, 100, 240);
+        assert_in_range(sent->payload_size - strlen(QUERY_OUTPUT_MARKER), 100, 240);
+        assert_memory_equal(sent->payload, QUERY_OUTPUT_MARKER, strlen(QUERY_OUTPUT_MARKER));
         assert_memory_equal(sent->payload + sent->payload_size - 4, "xend", 4);
         assert_int_equal(serf_node_count_sent(node, SERF_RELAY, NULL), factor);
         query.id++;
@@ -237,7 +239,8 @@ TEST(status_carries_the_tail_of_long_output)
         output[sizeof output - 20] = '\n';
         serf_report_status(node->serf, node->network->now, 2, 1, span_make(output, sizeof output));
         host_drain(node->network, node->host);
-        assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->payload_size, 19);
+        assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->payload_size,
+                         strlen(QUERY_OUTPUT_MARKER) + 19);
         output[sizeof output - 20] = 'x';
         serf_node_free(node);
     }
