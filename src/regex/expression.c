@@ -7,6 +7,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+enum { STATES_CLEARED_PER_STEP = 32 }; /* before each search */
+
 struct expression {
     struct nfa *nfa; /* points to `storage`, so that a const expression can use its scratch space */
     struct nfa storage;
@@ -19,13 +21,15 @@ void expression_append_grouped(struct buffer *out, struct span pattern)
     buffer_append_text(out, ")$");
 }
 
-static struct expression *compile(struct span pattern, struct buffer *error)
+static struct expression *compile(struct span pattern, int64_t *budget, struct buffer *error)
 {
     struct expression *expression = allocate_or_refuse(sizeof *expression, error);
     if (!expression)
         return NULL;
     expression->nfa = &expression->storage;
+    expression->nfa->budget = budget;
     const char *reason = re2_compile(pattern, expression->nfa);
+    expression->nfa->budget = NULL;
     if (!reason)
         return expression;
     buffer_printf(error, "error parsing regexp: %s: `%.*s`", reason, SPAN_PRINT(pattern));
@@ -34,9 +38,9 @@ static struct expression *compile(struct span pattern, struct buffer *error)
 }
 
 /* "a)|(b" would break out of a group, so a pattern has to compile by itself first. */
-static bool is_valid(struct span pattern, struct buffer *error)
+static bool is_valid(struct span pattern, int64_t *budget, struct buffer *error)
 {
-    struct expression *expression = compile(pattern, error);
+    struct expression *expression = compile(pattern, budget, error);
     bool valid = expression != NULL;
     expression_free(expression);
     return valid;
@@ -45,24 +49,30 @@ static bool is_valid(struct span pattern, struct buffer *error)
 struct expression *expression_new(struct span pattern, enum expression_anchoring anchoring,
                                   struct buffer *error)
 {
+    return expression_new_within(pattern, anchoring, NULL, error);
+}
+
+struct expression *expression_new_within(struct span pattern, enum expression_anchoring anchoring,
+                                         int64_t *budget, struct buffer *error)
+{
     BUFFER(anchored, EXPRESSION_SIZE_MAX + sizeof "^(?:)$");
     if (pattern.size > EXPRESSION_SIZE_MAX) {
         buffer_printf(error, "longer than %d bytes", EXPRESSION_SIZE_MAX);
         return NULL;
     }
     if (anchoring == EXPRESSION_ANYWHERE)
-        return compile(pattern, error);
+        return compile(pattern, budget, error);
     if (anchoring == EXPRESSION_WHOLE) {
         buffer_append_u8(&anchored, '^');
         buffer_append_span(&anchored, pattern);
         buffer_append_u8(&anchored, '$');
-    } else if (is_valid(pattern, error)) {
+    } else if (is_valid(pattern, budget, error)) {
         expression_append_grouped(&anchored, pattern);
     } else {
         return NULL;
     }
     if (!anchored.failed)
-        return compile(buffer_span(&anchored), error);
+        return compile(buffer_span(&anchored), budget, error);
     buffer_append_text(error, "out of memory");
     return NULL;
 }
@@ -77,10 +87,18 @@ void expression_free(struct expression *expression)
 
 enum expression_result expression_match(const struct expression *expression, struct span text)
 {
+    return expression_match_within(expression, text, NULL);
+}
+
+enum expression_result expression_match_within(const struct expression *expression,
+                                               struct span text, int64_t *budget)
+{
     assert(expression);
-    int64_t budget = EXPRESSION_STEPS_MAX;
-    enum nfa_result result = nfa_search(expression->nfa, text, &budget);
-    if (result == NFA_GAVE_UP)
+    int64_t own = EXPRESSION_STEPS_MAX;
+    if (budget)
+        *budget -= expression->nfa->count / STATES_CLEARED_PER_STEP;
+    enum nfa_result result = nfa_search(expression->nfa, text, budget ? budget : &own);
+    if (result == NFA_GAVE_UP || (budget && *budget < 0))
         return EXPRESSION_TOO_COSTLY;
     return result == NFA_MATCH ? EXPRESSION_YES : EXPRESSION_NO;
 }

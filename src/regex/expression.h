@@ -50,6 +50,14 @@ enum expression_result {
  * only one thread may use it at a time. */
 enum expression_result expression_match(const struct expression *expression, struct span text);
 
+/* The same as expression_new and expression_match, for a caller that limits the total work of many
+ * calls. They subtract their steps from `*budget`, and fail if that makes it negative. It starts at
+ * no more than EXPRESSION_STEPS_MAX. A NULL budget leaves only the limits of a single call. */
+struct expression *expression_new_within(struct span pattern, enum expression_anchoring anchoring,
+                                         int64_t *budget, struct buffer *error);
+enum expression_result expression_match_within(const struct expression *expression,
+                                               struct span text, int64_t *budget);
+
 /* The callback for struct serf_config: returns whether the pattern matches any part of `text`. If
  * the pattern is invalid or too costly, returns false and appends the reason to `error`. Compiled
  * patterns are kept in a global cache, so only one thread may call this. */

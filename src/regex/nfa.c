@@ -35,6 +35,9 @@ enum {
     SCRATCH_ARRAYS = 3, /* those of struct search, each with one element per state */
     NO_CHARACTER = -1,  /* before the start of the text and after its end */
     REPLACEMENT_CHARACTER = 0xfffd,
+    STEPS_PER_NEW_STATE = 8, /* this also keeps the memory that a budget can buy small */
+    STEPS_PER_NEW_CLASS = 256,
+    STATES_MOVED_PER_STEP = 16,
 };
 
 void nfa_fini(struct nfa *nfa)
@@ -47,12 +50,22 @@ void nfa_fini(struct nfa *nfa)
 
 /* --- building --- */
 
+void nfa_charge(struct nfa *nfa, uint32_t steps)
+{
+    if (!nfa->budget || nfa->error)
+        return;
+    *nfa->budget -= steps;
+    if (*nfa->budget < 0)
+        nfa->error = "expression too costly";
+}
+
 /* Makes sure that `more` states fit. Returns false if building has failed, now or earlier. */
 static bool reserve(struct nfa *nfa, uint32_t more)
 {
     assert(!nfa->scratch);
     if (!nfa->error && more > NFA_STATES_MAX - nfa->count)
         nfa->error = "expression too large";
+    nfa_charge(nfa, more * STEPS_PER_NEW_STATE);
     if (nfa->error || nfa->count + more <= nfa->capacity)
         return !nfa->error;
     uint32_t capacity = nfa->capacity > 0 ? nfa->capacity : 16;
@@ -73,6 +86,7 @@ static void insert(struct nfa *nfa, uint32_t index, enum operation operation, in
     if (!reserve(nfa, 1))
         return;
     assert(index <= nfa->count);
+    nfa_charge(nfa, (nfa->count - index) / STATES_MOVED_PER_STEP);
     struct nfa_state *state = &nfa->states[index];
     memmove(state + 1, state, (nfa->count++ - index) * sizeof *state);
     *state = (struct nfa_state){operation, operand};
@@ -104,6 +118,7 @@ void nfa_add_any(struct nfa *nfa, bool newline_too)
 void nfa_add_class(struct nfa *nfa, struct span text, bool fold)
 {
     uint32_t index = 0;
+    nfa_charge(nfa, STEPS_PER_NEW_CLASS);
     if (!nfa->error)
         nfa->error = character_classes_add(&nfa->classes, text, fold, &index);
     append(nfa, CLASS, (int32_t)index);

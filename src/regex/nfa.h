@@ -32,7 +32,7 @@ enum nfa_assertion {
 
 struct nfa_state;
 
-/* A zeroed struct is an empty automaton. Only `count` and `error` are public. */
+/* A zeroed struct is an empty automaton. Only `count`, `error` and `budget` are public. */
 struct nfa {
     struct nfa_state *states; /* owned */
     uint32_t count;           /* of states; also the index at which the next fragment starts */
@@ -42,11 +42,16 @@ struct nfa {
     /* NULL, or a static message that says why building failed. Later building calls then do
      * nothing, so a caller only has to check at the end. */
     const char *error;
+    int64_t *budget; /* borrowed; the steps that building may still take, or NULL for no limit */
 };
 
 void nfa_fini(struct nfa *nfa);
 
 /* --- building --- */
+
+/* Subtracts work from the budget, in units of about one step of a search. Building fails when the
+ * budget runs out. */
+void nfa_charge(struct nfa *nfa, uint32_t steps);
 
 /* Each of these appends one state. A class is given as for character_classes_add. */
 void nfa_add_character(struct nfa *nfa, uint32_t code);

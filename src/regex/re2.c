@@ -98,6 +98,13 @@ static void write_character(struct parser *parser, uint32_t code)
         buffer_printf(parser->text, "\\x{%x}", code);
 }
 
+/* PCRE2 looks up the other cases of every character in a range, which for \S takes milliseconds. */
+static void charge_for_range(struct parser *parser, uint32_t first, uint32_t last)
+{
+    if (parser->groups[parser->depth].options.fold)
+        nfa_charge(parser->nfa, last - first);
+}
+
 static void begin_class(struct parser *parser, bool negated)
 {
     begin_element(parser);
@@ -253,6 +260,8 @@ static void write_set(struct parser *parser, const struct set *set, bool negated
             buffer_printf(parser->text, "\\x{%x}", (unsigned)c - 1);
         open = inside;
     }
+    if (negated)
+        charge_for_range(parser, 0x80, 0x10ffff);
     /* U+017F folds to "s", and U+212A to "k" */
     if (negated && fold && (has(set, 's') || has(set, 'S')))
         buffer_append_text(parser->text, "\\x{80}-\\x{17e}\\x{180}-\\x{2129}\\x{212b}-\\x{10ffff}");
@@ -382,6 +391,7 @@ static const char *read_range(struct parser *parser)
         return reason ? reason : class_error;
     buffer_append_u8(parser->text, '-');
     write_character(parser, last);
+    charge_for_range(parser, first, last);
     return NULL;
 }
 
