@@ -74,7 +74,7 @@ bool api_admit(struct api_client *client, const struct api_request *request)
 static bool select_peers(struct api_call *call, struct peer_selection *selection)
 {
     BUFFER(error, API_ERROR_SIZE_MAX);
-    if (peer_selection_init(selection, &call->arguments, &error))
+    if (peer_selection_init(selection, &call->arguments, NULL, &error))
         return true;
     api_respond_error(call->client, API_ERROR_INVALID_PARAMETER, buffer_text(&error));
     return false;

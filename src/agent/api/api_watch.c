@@ -433,7 +433,7 @@ void api_run_watch(struct api_call *call)
     watcher->arguments = call->arguments;
     call->arguments = (struct api_arguments){0};
     if (check_event_names(&watcher->arguments, &error) &&
-        peer_selection_init(&watcher->selection, &watcher->arguments, &error)) {
+        peer_selection_init(&watcher->selection, &watcher->arguments, NULL, &error)) {
         start(watcher, call->request->last_event_id);
         return;
     }

@@ -7,7 +7,6 @@ api_sources = files(
   'api_server.c',
   'api_watch.c',
   'event_backlog.c',
-  'peer_selection.c',
   'query_plan.c',
 )
 api_includes = include_directories('.')

@@ -1,6 +1,7 @@
 /* Reads the parameters of a query, and builds its filters (see query_plan.h). */
 #include "query_plan.h"
 
+#include "api_request.h"
 #include "array.h"
 #include "duration.h"
 #include "time_units.h"
@@ -145,7 +146,7 @@ bool query_plan_init(struct query_plan *plan, const struct serf *serf,
                      struct buffer *error)
 {
     buffer_init(&plan->expressions, API_REQUEST_SIZE_MAX);
-    if (!peer_selection_init(&plan->selection, arguments, error) ||
+    if (!peer_selection_init(&plan->selection, arguments, NULL, error) ||
         !read_nodes(plan, arguments, error))
         return false;
     plan->parameters = (struct serf_query_parameters){

@@ -20,7 +20,7 @@ struct query_plan {
     size_t node_count;
 
     /* Storage for `parameters`. */
-    struct tag tags[MEMBERS_FILTER_TAGS_MAX + 3];
+    struct tag tags[PEER_SELECTION_TAGS_MAX + 3];
     struct buffer expressions;
     char service_key[sizeof SERVICE_TAG_PREFIX + SERVICE_NAME_SIZE_MAX];
     struct span *instances; /* owned */

@@ -11,6 +11,7 @@
 #include "json_writer.h"
 #include "member_lists.h"
 #include "msgpack.h"
+#include "selected_members.h"
 #include "time_units.h"
 #include "web_ui.h"
 
@@ -149,33 +150,56 @@ static void get_stats(struct http_endpoints *endpoints, struct http_exchange *ex
 
 /* --- members and events --- */
 
+/* One allocation, which the server frees. */
+struct list_response {
+    struct member_list list;
+    struct msgpack_reader reader;
+    uint8_t names[];
+};
+
+/* Lists the members in `names`, or all of them if that is NULL. */
 static void respond_list(struct http_endpoints *endpoints, struct http_exchange *exchange,
-                         enum member_list_kind kind)
+                         enum member_list_kind kind, const struct buffer *names)
 {
-    struct member_list *list = malloc(sizeof *list);
-    if (!list) {
+    size_t size = names ? names->size : 0;
+    struct list_response *response =
+        names && names->failed ? NULL : malloc(sizeof *response + size);
+    if (!response) {
         respond_text(exchange, 500, "out of memory");
         return;
     }
-    *list = (struct member_list){.kind = kind,
-                                 .serf = endpoints->config.serf,
-                                 .metrics = endpoints->config.metrics,
-                                 .state = endpoints->config.member_list(endpoints->config.context)};
-    http_respond_chunked(exchange, JSON_TYPE, member_list_write_chunk, list);
+    if (size > 0)
+        memcpy(response->names, names->data, size);
+    response->reader = msgpack_reader_of(span_make(response->names, size));
+    response->list = (struct member_list){
+        .kind = kind,
+        .serf = endpoints->config.serf,
+        .metrics = endpoints->config.metrics,
+        .state = endpoints->config.member_list(endpoints->config.context),
+        .names = names ? &response->reader : NULL,
+    };
+    http_respond_chunked(exchange, JSON_TYPE, member_list_write_chunk, response);
 }
 
 static void get_members(struct http_endpoints *endpoints, struct http_exchange *exchange,
                         struct span query)
 {
-    (void)query;
-    respond_list(endpoints, exchange, MEMBER_LIST_STATUS);
+    BUFFER(names, REPORT_SIZE_MAX);
+    BUFFER(error, TEXT_SIZE_MAX);
+    enum members_selected selected =
+        select_members_by_url(endpoints->config.serf, query, &names, &error);
+    if (selected == SELECTION_REFUSED)
+        respond_text(exchange, 400, buffer_text(&error));
+    else
+        respond_list(endpoints, exchange, MEMBER_LIST_STATUS,
+                     selected == SELECTED_ALL ? NULL : &names);
 }
 
 static void get_coordinates(struct http_endpoints *endpoints, struct http_exchange *exchange,
                             struct span query)
 {
     (void)query;
-    respond_list(endpoints, exchange, MEMBER_LIST_COORDINATES);
+    respond_list(endpoints, exchange, MEMBER_LIST_COORDINATES, NULL);
 }
 
 static void get_events(struct http_endpoints *endpoints, struct http_exchange *exchange,

@@ -8,6 +8,7 @@
 #include "json_writer.h"
 #include "member_list_state.h"
 #include "metrics.h"
+#include "msgpack.h"
 #include "serf.h"
 
 enum member_list_kind {
@@ -27,6 +28,8 @@ struct member_list {
     /* Returns whether a member is listed. If it is NULL, all are. */
     bool (*selects)(const void *selection, const struct member_view *member);
     const void *selection;
+    /* Unless it is NULL, only the members whose names it reads are listed. */
+    struct msgpack_reader *names;
 
     /* The progress from one chunk to the next. It starts zeroed. */
     struct json_writer json;

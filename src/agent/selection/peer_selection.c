@@ -10,7 +10,8 @@ bool peer_selection_add_tag(struct peer_selection *selection, struct span key, s
                             struct buffer *error)
 {
     size_t start = error->size;
-    struct tag_selector tag = {key, pattern, expression_new(pattern, EXPRESSION_GROUPED, error)};
+    struct tag_selector tag = {
+        key, pattern, expression_new_within(pattern, EXPRESSION_GROUPED, selection->budget, error)};
     if (!tag.expression) {
         buffer_introduce(error, start, "Failed to compile regex: ");
         return false;
@@ -32,8 +33,8 @@ static bool read_tags(struct peer_selection *selection, const struct api_argumen
             buffer_append_quoted(error, text);
             return buffer_refuse(error, ": expected tag=KEY=EXPRESSION");
         }
-        if (selection->tag_count == MEMBERS_FILTER_TAGS_MAX)
-            return buffer_refuse(error, "more than %d tag filters", MEMBERS_FILTER_TAGS_MAX);
+        if (selection->tag_count == PEER_SELECTION_TAGS_MAX)
+            return buffer_refuse(error, "more than %d tag filters", PEER_SELECTION_TAGS_MAX);
         struct span key = span_make(text.data, (size_t)(equals - text.data));
         if (!peer_selection_add_tag(selection, key, span_from(text, key.size + 1), error))
             return false;
@@ -42,9 +43,9 @@ static bool read_tags(struct peer_selection *selection, const struct api_argumen
 }
 
 bool peer_selection_init(struct peer_selection *selection, const struct api_arguments *arguments,
-                         struct buffer *error)
+                         int64_t *budget, struct buffer *error)
 {
-    *selection = (struct peer_selection){0};
+    *selection = (struct peer_selection){.budget = budget};
     if (!api_arguments_single(arguments, "service", &selection->service, error) ||
         !read_tags(selection, arguments, error))
         return false;
@@ -70,7 +71,8 @@ bool peer_is_selected(const struct peer_selection *selection, const struct membe
         return false;
     for (size_t i = 0; i < selection->tag_count; i++) {
         const struct tag_selector *tag = &selection->tags[i];
-        if (expression_match(tag->expression, tag_find(member->meta, tag->key)) != EXPRESSION_YES)
+        struct span value = tag_find(member->meta, tag->key);
+        if (expression_match_within(tag->expression, value, selection->budget) != EXPRESSION_YES)
             return false;
     }
     if (selection->service.size == 0)

@@ -2,14 +2,18 @@
  *
  * A peer is a live member that matches both. The rules are those of the -service and -tag flags,
  * except that a tag's whole value must match even if the expression has alternatives. */
-#ifndef API_PEER_SELECTION_H
-#define API_PEER_SELECTION_H
+#ifndef SELECTION_PEER_SELECTION_H
+#define SELECTION_PEER_SELECTION_H
 
-#include "api_request.h"
-#include "members_filter.h"
+#include "api_arguments.h"
+#include "expression.h"
+#include "serf.h"
+
+enum { PEER_SELECTION_TAGS_MAX = 64 };
 
 struct peer_selection {
     struct span service; /* empty selects members whatever their health */
+    int64_t *budget;     /* borrowed, or NULL */
     size_t tag_count;
     struct tag_selector {
         struct span key, pattern;
@@ -18,9 +22,10 @@ struct peer_selection {
 };
 
 /* Borrows from `arguments`. Returns false with the reason in `error`. Call peer_selection_fini in
- * either case. */
+ * either case. `budget` may be NULL. Otherwise it limits the work of this call and of all matches
+ * (expression.h), whose results mean nothing once it is negative. */
 bool peer_selection_init(struct peer_selection *selection, const struct api_arguments *arguments,
-                         struct buffer *error);
+                         int64_t *budget, struct buffer *error);
 void peer_selection_fini(struct peer_selection *selection);
 
 /* Also requires the tag `key` to match `pattern`. Both are borrowed, and a missing tag counts as
