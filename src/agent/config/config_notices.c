@@ -3,6 +3,7 @@
 #include "address_text.h"
 #include "config_internal.h"
 #include "duration.h"
+#include "handler_program.h"
 #include "handler_spec.h"
 #include "log.h"
 #include "serf.h"
@@ -106,6 +107,23 @@ static void notice_joined(const struct notices *to)
     }
 }
 
+/* This is never an error, because the program may be installed after the agent has started. */
+static void notice_programs(const struct notices *to, const char *key,
+                            const struct text_list *handlers)
+{
+    bool is_list = handlers == &to->config->event_handlers;
+    for (size_t i = 0; i < handlers->count; i++) {
+        struct handler_spec spec;
+        BUFFER(reason, LINE_SIZE_MAX);
+        if (!handler_spec_parse(&spec, handlers->values[i], IGNORED_ERROR))
+            continue;
+        if (!handler_spec_next(&spec) && !handler_program_check(spec.script, &reason))
+            warn(to, key, is_list ? handlers->values[i] : NULL, "Warning: the event handler %s",
+                 buffer_text(&reason));
+        handler_spec_fini(&spec);
+    }
+}
+
 static void notice_handler_file(void *context, const char *text)
 {
     warn(context, "handler_dir", NULL, "%s", text);
@@ -118,6 +136,7 @@ static void notice_handler_dir(struct notices *to)
     if (to->config->handler_dir)
         handler_dir_read(to->config->handler_dir, &handlers, notice_handler_file, to,
                          IGNORED_ERROR);
+    notice_programs(to, "handler_dir", &handlers);
     text_list_fini(&handlers);
 }
 
@@ -230,6 +249,7 @@ void agent_config_notices(struct agent_config *config, config_notice *notice, vo
              "its name contains a '/'");
     notice_placeholders(&to);
     notice_joined(&to);
+    notice_programs(&to, "event_handlers", &config->event_handlers);
     notice_handler_dir(&to);
     notice_addresses(&to, "start_join");
     notice_addresses(&to, "retry_join");

@@ -6,6 +6,8 @@
  * otherwise the handler would silently run for every event, or for none. */
 #include "handler_spec.h"
 
+#include "handler_program.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -13,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { TEXT_SIZE_MAX = 64 * 1024, INTERPRETER_SIZE_MAX = 256 /* as in Linux */ };
+enum { TEXT_SIZE_MAX = 64 * 1024 };
 
 /* --- one handler --- */
 
@@ -184,20 +186,6 @@ static bool names_event(const char *name)
     return good;
 }
 
-/* Detects a shebang line that ends in CRLF. The kernel would look for an interpreter whose name
- * ends in a carriage return, and the shell would misleadingly report the script as not found. */
-static bool has_windows_interpreter(const char *path)
-{
-    char line[INTERPRETER_SIZE_MAX] = "";
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return false; /* executable but not readable */
-    bool found = fgets(line, sizeof line, file) && strncmp(line, "#!", 2) == 0 &&
-                 span_ends_with(span_text(line), "\r\n");
-    fclose(file);
-    return found;
-}
-
 /* Returns NULL if the file is a usable handler, otherwise the problem and its fix. */
 static const char *find_fault(const char *path, const char *name)
 {
@@ -215,8 +203,7 @@ static const char *find_fault(const char *path, const char *name)
     if (access(path, X_OK) != 0)
         return "it is not executable; run chmod +x, or remove it from the directory";
     if (has_windows_interpreter(path))
-        return "it has Windows line endings, so its interpreter is not found; remove the carriage "
-               "returns: sed -i 's/\\r$//' FILE";
+        return windows_interpreter_fault;
     return NULL;
 }
 

@@ -12,6 +12,7 @@ config_sources = files(
   'config_path.c',
   'config_source.c',
   'config_value.c',
+  'handler_program.c',
   'handler_spec.c',
 )
 config_includes = include_directories('.')
