@@ -35,3 +35,22 @@ def test_a_start_and_a_reload_warn_about_a_handler_that_cannot_run(cluster, tmp_
     script.chmod(0o755)
     agent.reload(handler_dir=str(script.parent))
     agent.wait_log("member-failed' cannot run: its interpreter")
+
+
+@pytest.mark.parametrize("way", ["-join", "-retry-join", "command"])
+def test_a_second_agent_that_joins_itself_names_the_port_once(cluster, way):
+    host = next_host()
+    agent = cluster.agent(OURS, "b", *([] if way == "command" else [f"{way}={host}"]), host=host, port=7947)
+    if way == "command":
+        agent.join(host)
+    agent.wait_log(f"reached only this member.* own port, 7947; .* write {host}:7946$")
+    agent.join(host)
+    assert len(agent.log_lines("reached only this member")) == 1
+
+
+def test_a_join_whose_port_is_as_intended_gets_no_warning(cluster):
+    usual, first, second = (cluster.agent(OURS, port=port) for port in (7946, 7947, 7947))
+    usual.join(usual.host)
+    first.join(first.address)
+    second.join(second.host, first.host)
+    assert not any(agent.log_lines("reached only this member") for agent in cluster.agents)

@@ -12,6 +12,8 @@
 /* A join command with a single address waits this many times tcp_timeout for the response. */
 enum { SINGLE_SEED_TIMEOUT_MULT = 6 };
 
+enum { USUAL_PORT = 7946 };
+
 static void free_join(struct join *join)
 {
     for (uint32_t i = 0; i < join->entry_count; i++) {
@@ -422,6 +424,30 @@ static void unlink_join(struct serf *serf, struct join *join)
     serf->joins.count--;
 }
 
+/* As in Serf, an address without a port gets this member's own. The second agent on a machine
+ * therefore joins itself, which looks like a success. */
+static void explain_implied_port(struct serf *serf, const struct join *join)
+{
+    uint16_t port = serf->config.swim.bind_port;
+    if (join->peers > 0 || port == USUAL_PORT ||
+        (join->purpose != JOIN_COMMAND && join->purpose != JOIN_ATTEMPT))
+        return;
+    for (uint32_t i = 0; i < join->contact_count && !serf->joins.has_explained_port; i++) {
+        const char *text = join->entries[join->contacts[i].entry].text;
+        struct join_address address;
+        if (join->contacts[i].state != CONTACT_DONE || !text ||
+            !join_address_read(span_text(text), 0, &address, IGNORED_ERROR) ||
+            address.kind != RESOLVE_HOST || address.port != 0)
+            continue;
+        bool is_v6 = span_contains(address.name, ":");
+        serf_log(serf, LOG_LEVEL_WARN,
+                 "serf: The join reached only this member, because an address without a port gets "
+                 "this member's own port, %u; for a member on the default port, write %s%.*s%s:%d",
+                 port, is_v6 ? "[" : "", SPAN_PRINT(address.name), is_v6 ? "]" : "", USUAL_PORT);
+        serf->joins.has_explained_port = true;
+    }
+}
+
 void join_end_if_done(struct serf *serf, struct join *join)
 {
     if (join->unresolved > 0 || join->running_count > 0)
@@ -433,6 +459,7 @@ void join_end_if_done(struct serf *serf, struct join *join)
                     (join->purpose == JOIN_ATTEMPT && join->peers > 0);
     if (announce && serf->state == SERF_ALIVE)
         intents_announce_join(serf);
+    explain_implied_port(serf, join);
     join->done(serf, join);
     free_join(join);
 }

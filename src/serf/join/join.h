@@ -87,6 +87,7 @@ struct joins {
     struct number_map streams;     /* stream id -> struct join */
     struct number_map resolutions; /* request id -> struct join_address_entry */
     uint32_t last_resolution;
+    bool has_explained_port; /* see explain_implied_port */
 };
 
 /* Implements serf_join, and returns the command's id. */
