@@ -264,3 +264,8 @@ void http_server_free(struct http_server *server)
     listener_free(server->listener);
     free(server);
 }
+
+struct endpoint http_server_bound(const struct http_server *server)
+{
+    return listener_bound(server->listener);
+}

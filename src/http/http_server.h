@@ -41,6 +41,9 @@ struct http_server_config {
 struct http_server *http_server_new(const struct http_server_config *config, struct buffer *error);
 void http_server_free(struct http_server *server);
 
+/* Returns the address with the actual port, as listener_bound does. */
+struct endpoint http_server_bound(const struct http_server *server);
+
 /* Returns whether the client connected to a loopback address. Call it before answering. */
 bool http_exchange_is_loopback(const struct http_exchange *exchange);
 

@@ -101,3 +101,10 @@ def test_a_tls_client_is_answered_immediately(agent, port):
     with socket.create_connection((agent.host, port), timeout=TIMEOUT_S) as client:
         client.sendall(bytes.fromhex("16030100050100000100"))
         assert client.recv(100).startswith(b"HTTP/1.1 400 ")
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1", ":0", "[::1]:0"])
+def test_the_log_has_a_url_that_opens_the_web_ui(cluster, address):
+    line, = cluster.agent(OURS, "a", f"-http-addr={address}", log_level=None).wait_log("The web UI is at ")
+    with urllib.request.urlopen(line.partition(" is at ")[2].split()[0], timeout=TIMEOUT_S) as page:
+        assert page.headers.get_content_type() == "text/html"

@@ -25,9 +25,10 @@ def test_up_shows_one_replica_then_five(cluster):
 
 
 def test_a_second_up_does_nothing_and_says_so(cluster):
-    cluster.up("--replicas", "2")
+    web_ui = re.search("web UI +http.*", cluster.up("--replicas", "2"))[0]
     before = cluster.look()["pods"]
-    assert "up already: 2 replicas" in cluster.up()
+    output = cluster.up()
+    assert "up already: 2 replicas" in output and web_ui in output
     assert [pod["pid"] for pod in cluster.look()["pods"]] == [pod["pid"] for pod in before]
 
 

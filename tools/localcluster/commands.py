@@ -192,6 +192,7 @@ def command_up(state, options):
                 say(f"the local cluster is up already: {len(replicas_of(content))} replicas "
                     f"behind {content['service']}; nothing to do")
                 print_members(state, content)
+                explain(state, content)
                 return 0
         else:
             prepare(state, options)

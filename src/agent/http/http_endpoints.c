@@ -12,6 +12,7 @@
 #include "member_lists.h"
 #include "msgpack.h"
 #include "selected_members.h"
+#include "sockets.h"
 #include "time_units.h"
 #include "web_ui.h"
 
@@ -329,6 +330,18 @@ static void on_request(void *context, struct http_exchange *exchange,
                      "/v1/stats, /v1/coordinates, /v1/events, /v1/findings and /v1/history");
 }
 
+/* A browser cannot open a wildcard address. */
+static void log_address(const struct http_endpoints *endpoints)
+{
+    struct endpoint address = http_server_bound(endpoints->server);
+    bool is_any = endpoint_is_any(&address);
+    if (is_any)
+        endpoint_from_text(&address, "127.0.0.1", address.port);
+    agent_log_printf(endpoints->config.log, LOG_LEVEL_INFO, "agent: The web UI is at http://%s/%s",
+                     ENDPOINT_TEXT(&address),
+                     is_any ? " and on this machine's other addresses" : "");
+}
+
 struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *config,
                                           struct buffer *error)
 {
@@ -351,10 +364,12 @@ struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *co
                                             error);
     else
         buffer_append_text(error, "out of memory");
-    if (endpoints->server)
-        return endpoints;
-    http_endpoints_free(endpoints);
-    return NULL;
+    if (!endpoints->server) {
+        http_endpoints_free(endpoints);
+        return NULL;
+    }
+    log_address(endpoints);
+    return endpoints;
 }
 
 void http_endpoints_free(struct http_endpoints *endpoints)
