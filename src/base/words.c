@@ -87,3 +87,16 @@ bool words_include(const char *words, struct span word)
             return true;
     return false;
 }
+
+const char *find_second_tag(const char *value)
+{
+    for (const char *p = value; (p = strpbrk(p, ",; \t\n\\"));) {
+        p += strncmp(p, "\\n", 2) == 0 ? 2 : 1;
+        p += strspn(p, ",; \t\n");
+        size_t size =
+            strspn(p, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.");
+        if (size > 0 && p[size] == '=')
+            return p;
+    }
+    return NULL;
+}

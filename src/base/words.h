@@ -36,4 +36,9 @@ bool same_name(struct span a, struct span b);
 /* Returns true if `word` is among the space-separated `words`, ignoring ASCII case. NULL has none. */
 bool words_include(const char *words, struct span word);
 
+/* Returns where a second tag seems to start inside a value, as in "web,dc=east", or NULL. An env
+ * file cannot contain a newline, so people often write a literal backslash and n as the
+ * separator. */
+const char *find_second_tag(const char *value);
+
 #endif

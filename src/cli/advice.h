@@ -18,7 +18,8 @@ void advise(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void advice_redirect(void (*print)(struct span line));
 
 /* Returns true if standard error is a terminal. A command that succeeds gives hints only then,
- * because a script might treat anything on standard error as a failure. */
+ * because a script might treat anything on standard error as a failure. The exception is a
+ * warning that the result is probably not what was asked for. */
 bool stderr_is_terminal(void);
 
 /* Prints the fix for an error code, followed by `suffix`. Prints nothing if no fix is known. */

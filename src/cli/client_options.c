@@ -6,6 +6,7 @@
 #include "rpc_client.h"
 #include "text_map.h"
 #include "time_units.h"
+#include "words.h"
 
 #include <assert.h>
 #include <poll.h>
@@ -324,6 +325,23 @@ static bool parse_tag(const struct client_options *options, const char *text, st
     return true;
 }
 
+/* Warns if the valid argument at `index` looks like several tags, or is overridden by a later one. */
+static void advise_about_tag(const struct text_list *tags, size_t index)
+{
+    const char *text = tags->values[index];
+    size_t key_size = strcspn(text, "=");
+    const char *value = text + key_size + 1, *second = find_second_tag(value), *last = text;
+    for (size_t i = index + 1; i < tags->count; i++)
+        if (strncmp(tags->values[i], text, key_size + 1) == 0)
+            last = tags->values[i];
+    if (strcmp(last, text) != 0)
+        advise("\"%s\" is ignored, because \"%s\" has the same key", text, last);
+    else if (second)
+        advise("\"%.*s\" is one tag with the value \"%s\"; if \"%s\" is another tag, repeat the "
+               "option for it",
+               (int)key_size, text, value, second);
+}
+
 bool client_append_tags(const struct client_options *options, const struct text_list *tags,
                         struct buffer *out)
 {
@@ -336,6 +354,8 @@ bool client_append_tags(const struct client_options *options, const struct text_
     for (size_t i = 0; i < tags->count; i++)
         if (!parse_tag(options, tags->values[i], &key, &value) || !text_map_set(&map, key, value))
             return false;
+    for (size_t i = 0; i < tags->count; i++)
+        advise_about_tag(tags, i);
     client_write_text_map(out, &map);
     return true;
 }

@@ -98,8 +98,8 @@ bool client_read_payload(struct client_options *options, const struct command *c
                          char **arguments, int count, struct name_and_payload *result);
 
 /* Encodes a list of "KEY=VALUE" arguments as a msgpack map. If a key is repeated, the last value
- * wins. Prints an error and returns false if an argument is malformed or there are more than
- * CLI_TAGS_MAX. */
+ * wins, with a warning. Prints an error and returns false if an argument is malformed or there are
+ * more than CLI_TAGS_MAX. */
 bool client_append_tags(const struct client_options *options, const struct text_list *tags,
                         struct buffer *out);
 

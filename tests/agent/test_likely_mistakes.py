@@ -54,3 +54,35 @@ def test_a_join_whose_port_is_as_intended_gets_no_warning(cluster):
     first.join(first.address)
     second.join(second.host, first.host)
     assert not any(agent.log_lines("reached only this member") for agent in cluster.agents)
+
+
+@pytest.mark.parametrize("name, warns", [("web-2", True), ("web-1", False)])
+def test_leave_says_which_agent_it_stops_if_the_name_is_unknown(cluster, name, warns):
+    agent = cluster.agent(OURS, "web-1", profile="local")
+    done = agent.run("leave", name)
+    assert (done.returncode, done.stdout, agent.wait_exit()) == (0, "Graceful leave complete\n", 0)
+    assert '"web-2" is ignored' in done.stderr and "web-1" in done.stderr if warns else done.stderr == ""
+
+
+def test_several_values_in_the_place_of_one_get_a_warning(cluster):
+    key = run(OURS, "keygen").stdout.strip()
+    agent = cluster.agent(OURS, "a", f"-encrypt={key}", profile="local")
+    for words, warning in (("tags -set x=1,y=2", '"y=2" is another tag'), ("members -tag x=1,y=2", '"y=2" is another tag'),
+                           ("members -tag x=1 -tag x=2", '"x=1" is ignored'), ("tags -delete x,y", 'no tag "x,y"'),
+                           (f"keys -install {key} {key}", "after the key are ignored"),
+                           ("tags -set z=a,b -set z=a,b -set zz=k=v -delete w", None)):
+        done = agent.run(*words.split())
+        assert done.returncode == 0 and key not in done.stderr
+        assert warning in done.stderr if warning else done.stderr == ""
+    assert agent.members()["a"]["tags"] == {"x": "1,y=2", "z": "a,b", "zz": "k=v"}
+
+
+def test_rpc_that_is_open_to_the_network_gets_a_warning(cluster, tmp_path):
+    warning, token = "can control this agent", tmp_path / "token.json"
+    token.write_text('{"rpc_auth": "secret"}')
+    for address, is_open in {":7373": True, "0.0.0.0:7373": True, "[::]:7373": True, "localhost:7373": False, "::1": False,
+                             f"unix:{tmp_path}/s": False, "none": False}.items():
+        done = check_config(f"-rpc-addr={address}")
+        assert done.returncode == 0 and (warning in done.stdout) == is_open, address
+    assert warning not in check_config("-rpc-addr=:7373", f"-config-file={token}").stdout
+    cluster.agent(OURS, "a", "-rpc-addr=:7373").wait_log(warning)

@@ -7,6 +7,7 @@
 #include "handler_spec.h"
 #include "log.h"
 #include "serf.h"
+#include "words.h"
 
 #include <ctype.h>
 
@@ -77,33 +78,17 @@ static void notice_joined_handler(const struct notices *to, const char *text)
     handler_spec_fini(&spec);
 }
 
-/* Returns where a second tag seems to start inside a value, as in "web,dc=east", or NULL. An env
- * file cannot contain a newline, so people often write a literal backslash and n as the
- * separator. */
-static const char *next_tag(const char *value)
-{
-    for (const char *p = value; (p = strpbrk(p, ",; \t\n\\"));) {
-        p += strncmp(p, "\\n", 2) == 0 ? 2 : 1;
-        p += strspn(p, ",; \t\n");
-        size_t size =
-            strspn(p, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.");
-        if (size > 0 && p[size] == '=')
-            return p;
-    }
-    return NULL;
-}
-
 static void notice_joined(const struct notices *to)
 {
     for (size_t i = 0; i < to->config->event_handlers.count; i++)
         notice_joined_handler(to, to->config->event_handlers.values[i]);
     for (size_t i = 0; i < to->config->tags.count; i++) {
         const struct text_pair *tag = &to->config->tags.pairs[i];
-        if (next_tag(tag->value))
+        if (find_second_tag(tag->value))
             warn(to, "tags", tag->key,
                  "Warning: the tag '%s' has the value '%s'; if '%s' is a tag of its own, put it on "
                  "its own line of the variable, under its own key, or in its own -tag",
-                 tag->key, tag->value, next_tag(tag->value));
+                 tag->key, tag->value, find_second_tag(tag->value));
     }
 }
 

@@ -164,6 +164,9 @@ static int run(int argc, char **argv)
             advise("specify one of -install, -use, -remove or -list");
         return 1;
     }
+    /* On a terminal, every command names what it ignores. A script's log must not get a key. */
+    if (options.ignored && !options.late && !list && !stderr_is_terminal())
+        advise("the arguments after the key are ignored: repeat the command for each key");
     SECRET_BUFFER(input, SECRET_INPUT_SIZE_MAX);
     const char *key = *install != '\0' ? install : *use != '\0' ? use : removed;
     if (strcmp(key, "-") == 0) {

@@ -54,8 +54,14 @@ static bool check_arguments(struct rpc_client *client, char **words, int count,
             if (refers_to(words[i], member) && (!meant || span_equal(member->name, self)))
                 meant = member;
         }
-        if (meant ? span_equal(meant->name, self) : !stderr_is_terminal())
+        if (meant && span_equal(meant->name, self))
             continue;
+        if (!meant && !stderr_is_terminal()) {
+            advise("\"%s\" is ignored: this command stops the agent that it connects to, %.*s; to "
+                   "remove another member, use serf force-leave",
+                   words[i], SPAN_PRINT(self));
+            continue;
+        }
         buffer_append_text(error, "this command stops the agent that it connects to, ");
         buffer_append_readable(error, self);
         buffer_append_text(error, "; to remove another member, run: serf force-leave ");

@@ -17,16 +17,19 @@ static const char help[] =
     "  -delete key               Delete a tag. Repeatable.\n" CLIENT_OPTIONS_HELP;
 
 /* Deleting a missing tag succeeds, so that scripts are idempotent. On a terminal it gets a hint,
- * because the name may be a typo. */
+ * because the name may be a typo. A name that looks like a list always gets one. */
 static void advise_about_absent(struct rpc_client *client, const struct text_list *deleted)
 {
     SCOPED(pair_list_fini) struct pair_list tags = {0};
-    if (deleted->count == 0 || !stderr_is_terminal() ||
-        !client_read_section(client, "tags", &tags, IGNORED_ERROR))
+    bool may_advise = false;
+    for (size_t i = 0; i < deleted->count; i++)
+        may_advise |= stderr_is_terminal() || strpbrk(deleted->values[i], ",= ");
+    if (!may_advise || !client_read_section(client, "tags", &tags, IGNORED_ERROR))
         return;
     for (size_t i = 0; i < deleted->count; i++)
         if (!section_find(&tags, deleted->values[i]).data)
-            advise("the agent has no tag \"%s\" to delete", deleted->values[i]);
+            advise("the agent has no tag \"%s\" to delete; each -delete takes one key",
+                   deleted->values[i]);
 }
 
 static int change_tags(const struct client_options *options, struct rpc_client *client,

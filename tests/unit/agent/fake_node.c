@@ -343,6 +343,12 @@ struct rpc_server *rpc_server_new(const struct rpc_server_config *config, struct
     return server;
 }
 
+bool rpc_server_is_exposed(const struct rpc_server *server)
+{
+    (void)server;
+    return false;
+}
+
 void rpc_server_free(struct rpc_server *server)
 {
     free(server);
