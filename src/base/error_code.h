@@ -13,6 +13,7 @@ enum error_code {
     ERROR_MISSING_PORT,
     ERROR_HOST_NOT_FOUND,
     ERROR_HOST_IS_ASTERISK, /* the host "*", which other programs take for 0.0.0.0 */
+    ERROR_HOST_IS_PORT,     /* a host such as "8080"; the message shows the right form */
     ERROR_DNS_FAILED,       /* the name servers failed or timed out */
 
     /* Binding TCP and UDP sockets. The messages about Unix sockets include the fix instead. */

@@ -177,6 +177,8 @@ static void handle_request(struct http_exchange *exchange, enum http_parse_resul
     restart_timeout(exchange);
     if (result == HTTP_READY)
         server->config.requested(server->config.context, exchange, &exchange->request);
+    else if (exchange->request.status == 405 && server->config.method_error)
+        http_respond(exchange, 405, "text/plain", span_text(server->config.method_error));
     else
         http_respond(exchange, exchange->request.status, "text/plain",
                      span_text("this server accepts only GET and HEAD over HTTP/1.1, with a URL of "

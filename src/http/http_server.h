@@ -27,8 +27,9 @@ struct http_exchange; /* one request and its response */
 
 struct http_server_config {
     struct loop *loop;
-    struct endpoint address; /* as for listener_new */
-    const char *headers;     /* extra header lines for every response, with "\r\n"; or NULL */
+    struct endpoint address;  /* as for listener_new */
+    const char *headers;      /* extra header lines for every response, with "\r\n"; or NULL */
+    const char *method_error; /* the body of status 405, or NULL for a general one */
     void *context;
     /* Handles a request. It must respond with one of the functions below before it returns;
      * otherwise the connection is closed. `request` is borrowed for the call. */

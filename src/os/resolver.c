@@ -206,6 +206,12 @@ static void merge_targets(struct lookup *lookup)
         lookup->addresses_left_out |= lookup->targets[i].left_out;
 }
 
+static bool is_port(const char *host)
+{
+    uint16_t port;
+    return *host != '\0' && port_from_number(span_text(host), &port) == PORT_GOOD;
+}
+
 /* Appends why the lookup, or the first of its SRV targets, found no address. Appends nothing on
  * success. */
 static void write_error(const struct lookup *lookup, struct buffer *error)
@@ -220,6 +226,9 @@ static void write_error(const struct lookup *lookup, struct buffer *error)
     else if (lookup->count == 0)
         buffer_printf(error, ERROR_TEXT_LOOKUP "%s: %s", lookup->host,
                       failure_of(lookup->status).text);
+    if (lookup->count == 0 && is_port(lookup->host))
+        buffer_printf(error, "; if that is a port, write HOST:%s, such as 127.0.0.1:%s",
+                      lookup->host, lookup->host);
 }
 
 static void warn_of_limits(const struct lookup *lookup)
@@ -249,7 +258,8 @@ static void deliver(struct lookup *lookup)
     write_error(lookup, &error);
     bool failed = count == 0 || error.size > 0;
     struct resolver *resolver = lookup->resolver;
-    resolver->last_failure = failure_of(lookup->status).code;
+    resolver->last_failure =
+        is_port(lookup->host) ? ERROR_HOST_IS_PORT : failure_of(lookup->status).code;
     lookup->endpoints = NULL;
     lookup_free(lookup);
     resolver_channel_update(&resolver->channel);

@@ -10,6 +10,8 @@ import urllib.request
 import pytest
 
 from agents import OURS, TIMEOUT_S, environment, next_host, run
+from http_api import Api
+from http_endpoints import Http
 
 
 @pytest.fixture
@@ -108,3 +110,18 @@ def test_the_log_has_a_url_that_opens_the_web_ui(cluster, address):
     line, = cluster.agent(OURS, "a", f"-http-addr={address}", log_level=None).wait_log("The web UI is at ")
     with urllib.request.urlopen(line.partition(" is at ")[2].split()[0], timeout=TIMEOUT_S) as page:
         assert page.headers.get_content_type() == "text/html"
+
+
+def test_a_route_of_the_other_http_port_names_that_port(agent):
+    for method, path, status in (("GET", "/v1/watch", 404), ("GET", "/v1/owner/k", 404), ("POST", "/v1/event/x", 405)):
+        answer = Http(agent, 7374).ask(path, method)
+        assert answer[0] == status and "rpc_addr" in answer[1]
+    assert "http_addr" in str(Api(agent).call("GET", "/v1/findings").body)
+
+
+@pytest.mark.parametrize("words", ["agent -bind", "agent -advertise", "agent -http-addr", "agent -dns-addr", "agent -join",
+                                   "health -http-addr"])
+def test_a_port_without_a_host_is_shown_in_the_right_form(cluster, words):
+    command, flag = words.split()
+    done = run(OURS, command, *([f"-bind={next_host()}"] if command == "agent" else []), f"{flag}=8080")
+    assert done.returncode == 1 and "127.0.0.1:8080" in done.stdout and "resolv.conf" not in done.stdout

@@ -297,6 +297,7 @@ static void respond_not_found(struct api_client *client)
     for (const struct route *route = routes; route < routes + ROUTE_COUNT; route++)
         buffer_printf(&message, "%s %s %s%s", route > routes ? "," : "", route->method, route->path,
                       text_or_empty(route->argument));
+    buffer_append_text(&message, "; the web UI, metrics, findings and history are on http_addr");
     api_respond_error(client, API_ERROR_NOT_FOUND, buffer_text(&message));
 }
 

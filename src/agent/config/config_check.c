@@ -81,6 +81,8 @@ bool agent_config_explain_address_error(struct buffer *error, const struct agent
     if (error->code == ERROR_ADDRESS_IN_USE)
         buffer_printf(error, "; stop the program that listens there, or use another port in %s",
                       key);
+    else if (error->code == ERROR_HOST_IS_PORT && strcmp(key, "advertise") != 0)
+        buffer_append_text(error, "; to listen on all addresses, use the host 0.0.0.0");
     else
         buffer_append_text(error, address_fix(error->code));
     return agent_config_append_origin(error, config, key, NULL);

@@ -27,6 +27,9 @@ enum {
 
 #define JSON_TYPE "application/json"
 #define TEXT_TYPE "text/plain; charset=utf-8"
+#define API_HINT                                                                                   \
+    "this port (http_addr) is read-only; the HTTP API for applications is on rpc_addr, which is "  \
+    "127.0.0.1:7373 by default"
 
 struct http_endpoints {
     struct http_endpoints_config config;
@@ -325,9 +328,10 @@ static void on_request(void *context, struct http_exchange *exchange,
     else if (route)
         route->get(endpoints, exchange, request->query);
     else
-        respond_text(exchange, 404,
-                     "not found; there are /, /health/live, /health/ready, /metrics, /v1/members, "
-                     "/v1/stats, /v1/coordinates, /v1/events, /v1/findings and /v1/history");
+        respond_text(
+            exchange, 404,
+            "not found; there are /, /health/live, /health/ready, /metrics, /v1/members, "
+            "/v1/stats, /v1/coordinates, /v1/events, /v1/findings and /v1/history\n" API_HINT);
 }
 
 /* A browser cannot open a wildcard address. */
@@ -356,12 +360,15 @@ struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *co
                                                        .dropped = on_stream_dropped});
     if (endpoints->event_streams && local_names_read(&endpoints->local_names) &&
         text_list_append(&endpoints->local_names, span_text(config->node_name)))
-        endpoints->server = http_server_new(&(struct http_server_config){.loop = config->loop,
-                                                                         .address = config->address,
-                                                                         .headers = web_ui_headers,
-                                                                         .context = endpoints,
-                                                                         .requested = on_request},
-                                            error);
+        endpoints->server = http_server_new(
+            &(struct http_server_config){.loop = config->loop,
+                                         .address = config->address,
+                                         .headers = web_ui_headers,
+                                         .method_error =
+                                             "only GET and HEAD are allowed\n" API_HINT "\n",
+                                         .context = endpoints,
+                                         .requested = on_request},
+            error);
     else
         buffer_append_text(error, "out of memory");
     if (!endpoints->server) {
