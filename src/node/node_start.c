@@ -102,6 +102,7 @@ bool node_rebind(struct node *node, const struct endpoint *address, struct buffe
         return false;
     }
     listener_free(listener);
+    node->earlier_drops += udp_counters(udp)->dropped;
     udp_free(udp);
     node->bound = bound;
     return true;

@@ -372,8 +372,11 @@ static void refuse(struct udp *udp, const struct endpoint *to, int error_number)
     loop_finish_turn(&udp->flush);
 }
 
-/* The default buffer holds about a hundred large datagrams, and only root can raise its limit, but a
- * direct update has one for every member. Returns whether it is worth sending again. */
+/* The default buffer holds about a hundred large datagrams, but a direct update has one for every
+ * member. Any process may ask for twice net.core.wmem_max. We do not, because on a slow link, probes
+ * then wait so long behind other datagrams that healthy members are declared failed.
+ *
+ * Returns whether it is worth sending again. */
 static bool wait_for_space(struct udp *udp)
 {
     struct sender *out = &udp->out;

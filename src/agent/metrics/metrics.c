@@ -95,6 +95,8 @@ static const struct description descriptions[] = {
     SWIM(COUNT, "memberlist.udp.received", "serf_memberlist_udp_received_bytes_total",
          "Bytes of datagrams received.", packet_bytes_received),
     SWIM(COUNT, NULL, "serf_memberlist_udp_sent_packets_total", "Datagrams sent.", packets_sent),
+    NODE(COUNT, NULL, "serf_memberlist_udp_dropped_packets_total",
+         "Outgoing datagrams dropped because the send buffer was full.", dropped_packets),
     SWIM(COUNT, NULL, "serf_memberlist_udp_received_packets_total", "Datagrams received.",
          packets_received),
     SWIM(COUNT, "memberlist.tcp.accept", "serf_memberlist_tcp_accepted_total",
