@@ -34,7 +34,10 @@ class LoopbackNetwork:
             if sockets:
                 break
         else:
-            raise OSError("no loopback address is free for the service")
+            raise _taken(pods.PORT)
+        for port in (7373, pods.HTTP_PORT):
+            if not is_free(self.service, port):
+                raise _taken(port)
         descriptors = [each.fileno() for each in sockets]
         self._forwarder = subprocess.Popen(
             [sys.executable, sys.argv[0], "forward", *map(str, descriptors)],
@@ -68,6 +71,20 @@ class LoopbackNetwork:
 
     def agent_arguments(self, pod):
         return ["-node", pod.name, "-bind", pod.address, "-rpc-addr", f"{pod.address}:7373"]
+
+
+def is_free(address, port):
+    """A program that listens on all addresses takes its port from every replica."""
+    try:
+        socket.create_server((address, port)).close()
+    except OSError:
+        return False
+    return True
+
+
+def _taken(port):
+    return OSError(f"port {port} is in use by another program, and without network namespaces the replicas "
+                   "need it; stop that program, or make it listen only on 127.0.0.1")
 
 
 def _bind_service(address):

@@ -17,10 +17,11 @@ from typing import Any
 
 from .commands import (RUN_TIMEOUT_S, Failure, ask_members, find_pod, note, pod_command, pod_environment, replicas_of,
                        running)
+from .loopback import is_free
 from .state import State
 
 TIMEOUT_S = 60
-WEB_PORT = 8080
+WEB_PORTS = range(8080, 8180)
 JOB = ("backup", "--", "sleep", "infinity")
 
 
@@ -79,9 +80,21 @@ class Replica:
             self.send_signal(victim, signal.SIGKILL)
         wait_until(lambda: not pid(), f"{workload} has exited on {self.name}")
 
+    def web_port(self) -> int:
+        """Without namespaces, the replicas share their ports with the machine. The service address stands in for
+        them, because it never has a web server of the demo."""
+        if declared := self.tags().get("svc:web"):
+            ports = [int(declared.partition(":")[0])]
+        else:
+            ports = list(WEB_PORTS)
+        for port in ports:
+            if self.content["mode"] != "loopback" or is_free(self.content["service"], port):
+                return port
+        raise Failure(f"port {ports[0]} is in use by another program; stop that program, or restart the cluster")
+
     def start_web_server(self) -> None:
         self.release_file.write_text("v1\n", "ascii")
-        self.start("web", sys.executable, str(Path(__file__).with_name("demo_app.py")), self.address, str(WEB_PORT),
+        self.start("web", sys.executable, str(Path(__file__).with_name("demo_app.py")), self.address, str(self.web_port()),
                    str(self.release_file))
 
     def declare_web_service(self) -> None:
@@ -90,8 +103,9 @@ class Replica:
             return
         deploy = shlex.join(["serf", "maint", self.rpc_option, "-service=web", "-delay=1s", "-wait=5s",
                              f"-run=cat > {shlex.quote(str(self.release_file))}"])
-        check = {"url": f"http://{self.address}:{WEB_PORT}/", "interval": "1s"}
-        settings = {"watch_ports": True, "services": {"web": {"port": WEB_PORT, "check": check, "strict": True}},
+        port = self.web_port()
+        check = {"url": f"http://{self.address}:{port}/", "interval": "1s"}
+        settings = {"watch_ports": True, "services": {"web": {"port": port, "check": check, "strict": True}},
                     "event_handlers": [f"query:deploy-web={deploy}"]}
         # All replicas share a configuration directory, so the file exists only while this one reloads.
         path = Path(self.state.path("config", "web.json"))
@@ -116,7 +130,7 @@ def first_replicas(state: State) -> list[Replica]:
 
 
 def wait_for_instances(client: Replica, count: int) -> None:
-    wait_until(lambda: len(client.serf("services", "web")) == count, f"{count} web servers on port {WEB_PORT} are healthy")
+    wait_until(lambda: len(client.serf("services", "web")) == count, f"{count} web servers are healthy")
 
 
 def kill_service(state: State, pause_s: float) -> None:
