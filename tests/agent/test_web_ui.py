@@ -426,6 +426,24 @@ def test_the_members_of_a_finding_have_the_same_label_as_in_the_status(start):
         page.wait_texts("#remedy .name", [start_of_list + "a, b"])
 
 
+@pytest.mark.parametrize("width", [320, 390])
+def test_on_a_phone_tags_stay_on_one_line_and_buttons_can_be_tapped(start, width):
+    _, _, page = start()
+    page.browser.set_screen(width, 800)
+    page.show([member(f"m{n}", role=f"customer-portal-{n % 3}", **{"topology.kubernetes.io/zone": f"eu-central-1{n % 3}"})
+               for n in range(6)])
+    page.wait("document.querySelectorAll('#tags button').length", 6)
+    page.click("#rows tr")
+    page.wait("""[...document.querySelectorAll('#tags dt, #tags b')].filter(element => {
+      const range = new Range();
+      range.selectNodeContents(element);
+      return range.getClientRects().length > 1;
+    }).map(element => element.textContent)""", [])
+    page.wait("""[...document.querySelectorAll('button, select')].filter(element => element.offsetParent
+      && Math.min(element.offsetWidth, element.offsetHeight) < 24).map(element => element.outerHTML)""", [])
+    page.wait("document.documentElement.scrollWidth", width)
+
+
 def test_it_retries_after_an_unanswered_request(cluster, start):
     agent, _, page = start()
     page.wait(CONNECTION, "Live")
