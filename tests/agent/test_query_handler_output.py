@@ -95,3 +95,11 @@ def test_the_last_release_sends_the_same_lines_and_its_truncation_is_noticed(clu
     cluster.grow(previous_release(), "b", handler, join=[agent])
     answer = ask(agent, "q")
     assert sorted(answer["Truncated"]) == ["a", "b"] and answer["Statuses"]["a"] == answer["Statuses"]["b"]
+
+
+def test_one_query_that_expires_behind_a_slow_handler_is_logged_in_the_singular(cluster, tmp_path):
+    agent = cluster.agent(OURS, "a", f"-event-handler=until [ -e {tmp_path}/go ]; do sleep 0.1; done")
+    agent.cli("event", "-coalesce=false", "block")
+    agent.cli("query", "-timeout=100ms", "late")
+    (tmp_path / "go").touch()
+    agent.wait_log("1 query was past its deadline")

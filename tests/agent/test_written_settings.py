@@ -155,7 +155,7 @@ def test_a_file_s_path_may_be_in_quotes(tmp_path):
 @pytest.mark.parametrize("text, line", [('{"node_name": "a"},\n"bind": "::1"}', 1), ('{"node_name": "a"}\n\n{"bind": "::1"}', 3)])
 def test_text_after_the_configuration_causes_a_warning(tmp_path, text, line):
     (tmp_path / "a.json").write_text(text, encoding="ascii")
-    assert f"and is ignored: write one object, and remove a brace that is too many; from: {tmp_path}/a.json, line {line}\n" \
+    assert f"and is ignored: write one object, and remove the extra brace; from: {tmp_path}/a.json, line {line}\n" \
         in check(f"-config-file={tmp_path}/a.json").stdout
     (tmp_path / "a.json").write_text('{"node_name": "a"} // the end\n\n', encoding="ascii")
     assert "Warning" not in check(f"-config-file={tmp_path}/a.json").stdout

@@ -181,11 +181,11 @@ def test_a_rotation_killed_after_any_step_resumes_there(pods):
     pods.server.allow = MAY[:1]
     status, output = pods.rotate()
     pods.server.allow = MAY
-    assert status == 1 and "have removed all others" in output
+    assert status == 1 and "have removed the old keys" in output
     assert "changing the Secret: 403 Forbidden" in output and "continues from here" in output
     pods.pod("pod-6")
     pods.wait_one_cluster()
-    pods.kill_on_output("have removed all others")
+    pods.kill_on_output("have removed the old keys")
     while len(pods.secret()) > 1:
         status, output = pods.rotate()
         assert status == 0, output
@@ -239,7 +239,7 @@ def test_members_keep_the_old_keys_when_the_secret_is_written_back(pods, place, 
     assert process.wait(TIMEOUT_S) == 1, output
     assert ("not in its list" if annotated else "is missing in the Secret") in output
     assert "continues from here" not in output
-    assert "have removed all others" not in output
+    assert "have removed the old keys" not in output
     wait_until(lambda: set(pods.keys) <= set(pods.listed(pods.members[0]) or ()), "the old keys are still there")
 
 

@@ -222,7 +222,7 @@ void agent_config_notices(struct agent_config *config, config_notice *notice, vo
     if (config->trailing_text) /* caused by an extra closing brace */
         warn(&to, NULL, NULL,
              "Warning: text follows the closing brace of the configuration, and is ignored: write "
-             "one object, and remove a brace that is too many; from: %s",
+             "one object, and remove the extra brace; from: %s",
              config->trailing_text);
     for (size_t i = 0; i < config->repeats.count; i++)
         notice(context, config->repeats.values[i]);

@@ -60,7 +60,12 @@ static void log_drops(const struct event_handlers *handlers, const struct handle
                          " in all); at most %d events wait for a handler",
                          user, queries, now->dropped_user_events + now->dropped_queries,
                          HANDLER_QUEUE_EVENTS_MAX);
-    if (late > 0)
+    if (late == 1)
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
+                         "agent: Event handlers are too slow: 1 query was past its deadline before "
+                         "its handler could run (%" PRIu64 " in all)",
+                         now->late_queries);
+    else if (late > 1)
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
                          "agent: Event handlers are too slow: %" PRIu64
                          " queries were past their deadline before their handler could run "

@@ -238,11 +238,13 @@ static enum store_result run_on_members(struct rotate_key *rotate, enum rotation
 {
     static const struct {
         enum rpc_command command;
-        const char *doing, *done;
+        const char *doing, *all_done, *one_done;
     } actions[ROTATION_GIVE_UP] = {
-        [ROTATION_INSTALL] = {RPC_INSTALL_KEY, "installing the key", "have installed it"},
-        [ROTATION_USE] = {RPC_USE_KEY, "using the key", "use it"},
-        [ROTATION_REMOVE] = {RPC_REMOVE_KEY, "removing other keys", "have removed all others"},
+        [ROTATION_INSTALL] = {RPC_INSTALL_KEY, "installing the key", "have installed it",
+                              "has installed it"},
+        [ROTATION_USE] = {RPC_USE_KEY, "using the key", "use it", "uses it"},
+        [ROTATION_REMOVE] = {RPC_REMOVE_KEY, "removing other keys", "have removed the old keys",
+                             "has removed the old keys"},
     };
     int64_t members;
     BUFFER(reason, CLI_ERROR_SIZE_MAX);
@@ -251,8 +253,10 @@ static enum store_result run_on_members(struct rotate_key *rotate, enum rotation
         buffer_printf(&rotate->error, "%s: %s", actions[step].doing, buffer_text(&reason));
         return STORE_RETRY;
     }
-    if (!rotate->logged[step])
-        print_progress("All %" PRId64 " members %s", members, actions[step].done);
+    if (!rotate->logged[step] && members == 1)
+        print_progress("The member %s", actions[step].one_done);
+    else if (!rotate->logged[step])
+        print_progress("All %" PRId64 " members %s", members, actions[step].all_done);
     rotate->logged[step] = true;
     rotation_succeeded(&rotate->rotation, step);
     if (step == ROTATION_USE && rotate->rotation.position == ROTATION_FIRST)

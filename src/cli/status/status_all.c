@@ -322,8 +322,8 @@ bool status_all_write(json_t *members, struct span silent, struct styled_text *t
         return lines > 0 || silent.size > 0;
     size_t reporting = json_object_size(members) - serf_agents;
     if (reporting == 1)
-        styled_printf(text, STYLE_GOOD, "The only %smember finds nothing wrong",
-                      serf_agents > 0 ? "other " : "");
+        styled_printf(text, STYLE_GOOD, "No problems found on the %s member",
+                      serf_agents > 0 ? "other" : "cluster's only");
     else
         styled_printf(text, STYLE_GOOD, "All %zu %s agree, and find nothing wrong", reporting,
                       serf_agents > 0 ? "others" : "members");

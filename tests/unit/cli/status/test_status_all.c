@@ -54,11 +54,11 @@ TEST(clocks_are_compared_with_the_median_not_with_the_local_clock)
 
 TEST(single_reporting_member_is_not_described_in_the_plural)
 {
-    assert_comparison(json_pack("{s:{}}", "a"), "The only member finds nothing wrong\n");
+    assert_comparison(json_pack("{s:{}}", "a"), "No problems found on the cluster's only member\n");
     assert_comparison(
         json_pack("{s:{}, s:n}", "a", "b"),
         "No report       from members that embed libcserf, or run HashiCorp Serf or cserf 0.1: b\n"
-        "The only other member finds nothing wrong\n");
+        "No problems found on the other member\n");
 }
 
 static json_t *report_with(const char *kind, bool urgent, const char *what)
@@ -291,7 +291,7 @@ TEST(malformed_advisories_are_skipped_and_their_text_is_escaped)
 {
     assert_comparison(parse("{'a': {'unreachable': [7, {'name': 7}], 'awaiting_restart': 'bind',"
                             "  'misplaced_listeners': [null], 'omitted_advisories': 'many'}}"),
-                      "The only member finds nothing wrong\n");
+                      "No problems found on the cluster's only member\n");
     assert_check(parse("{'a': {'unreachable': [{'name': '\\u001b[2J', 'held_down_seconds': -1}]}}"),
                  "", 0, "Unreachable     \\x1b[2J does not answer a\n");
 }
