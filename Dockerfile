@@ -10,7 +10,7 @@ ARG NATIVE_PLATFORM=linux
 FROM --platform=${BUILDPLATFORM:-$NATIVE_PLATFORM} debian:12-slim AS build
 WORKDIR /source
 COPY tools/install-packages tools/packages.txt tools/
-RUN tools/install-packages build image
+RUN chmod +x tools/install-packages && tools/install-packages build image
 ARG TARGETARCH
 RUN case ${TARGETARCH:=$(dpkg --print-architecture)} in \
     arm) echo armhf ;; \
@@ -18,6 +18,7 @@ RUN case ${TARGETARCH:=$(dpkg --print-architecture)} in \
     *) echo "$TARGETARCH" ;; \
     esac >/target && tools/install-packages "cross-$(cat /target)"
 COPY . .
+RUN sh tools/make-executable
 RUN tools/build-release "$(cat /target)" && image/lay-out "$(cat /target)" /image
 
 # The static binary and the archive that installs it: docker build --target binary --output dist .

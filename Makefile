@@ -18,6 +18,12 @@ test_packages = build cluster test
 # `make up` installs Python, so no cluster can be running without it. The argument is the exit status.
 unless_no_python = command -v $(PYTHON) >/dev/null || { echo "no local cluster runs here; \`make up\` starts one"; exit $(1); };
 
+# Some programs unpack a ZIP file without its permissions. The second script catches a `chmod +x tools/*` by hand.
+ifneq ($(shell for script in $(wildcard tools/check-system image/lay-out); do \
+    [ -x $$script ] || sh tools/make-executable || { echo failed; break; }; done),)
+$(error cannot run the scripts of this source tree)
+endif
+
 impossible := $(shell ARCH='$(ARCH)' tools/check-system $(or $(MAKECMDGOALS),build))
 ifneq ($(impossible),)
 $(error cannot make $(impossible) on this system)

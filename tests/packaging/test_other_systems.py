@@ -316,3 +316,25 @@ def test_the_tools_of_make_up_and_make_check_find_python_in_the_path(tool):
 def test_relocations_are_not_packed_where_such_a_program_would_crash(static_build):
     (link,) = [command for command in commands_of(static_build[1]) if " -o serf " in command]
     assert " -static" in link and "pack-relative-relocs" not in link
+
+
+def test_make_restores_the_permissions_that_a_zip_file_has_lost(tmp_path):
+    def executables(top):
+        return {path for path in files if os.access(top / path, os.X_OK)}
+
+    tree = tmp_path / "cserf main"
+    shutil.copytree(ROOT, tree, copy_function=shutil.copyfile, ignore=lambda place, names: [
+        name for name in names if Path(place) == ROOT and re.match(r"\.git$|.*_cache$|build|dist", name)])
+    files = [path.relative_to(tree) for path in tree.rglob("*") if path.is_file() and path.parent != tree]
+    assert not executables(tree)
+    done = subprocess.run(["make", "help"], cwd=tree, capture_output=True, text=True, check=True)
+    assert "denied" not in done.stderr
+    assert executables(ROOT) <= executables(tree) and Path("src/main.c") not in executables(tree)
+
+
+def test_make_names_the_cure_if_it_cannot_restore_the_permissions(system):
+    shutil.copyfile(ROOT / "tools/make-executable", system.tree / "tools/make-executable")
+    (system.tree / "tools/check-system").chmod(0o644)
+    system.add("chmod", "exit 1")
+    done = system.run("make")
+    assert done.returncode != 0 and "Copy the source" in done.stderr and not done.stdout
