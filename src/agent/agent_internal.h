@@ -28,6 +28,12 @@
 #include "signals.h"
 #include "systemd.h"
 
+/* The changes of the member list that RPC clients have not been notified of yet. */
+struct held_changes {
+    struct change_cursor cursor;
+    uint64_t first_at, last_at; /* loop_now times; 0 if there is none */
+};
+
 /* A pointer is NULL if the component is not configured or not started yet. A zeroed embedded
  * component is safe to finalize, so shutdown works after a failure at any step of startup. */
 struct agent {
@@ -69,6 +75,7 @@ struct agent {
     /* The consumers of its events and state. */
     struct event_handlers *handlers;
     struct rpc_server *rpc;
+    struct held_changes held_changes;
     struct api_server *api;
     struct http_endpoints *http;
     struct dns_server *dns;

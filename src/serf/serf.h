@@ -526,7 +526,7 @@ struct serf_stats {
     uint64_t plaintext_accepted, unlabelled_accepted, labels_refused;
     /* For checking that counters never decrease and that tables stay bounded. */
     uint32_t incarnation;
-    uint64_t revision; /* increases when a member is added, is removed or changes state */
+    uint64_t revision; /* increases when a member is added, is removed or changes in any way */
     uint32_t membership_queue, suspicions, relays, streams;
     uint32_t node_states[4]; /* members by SWIM state (enum node_state) */
 };

@@ -1,8 +1,10 @@
 /* `serf watch`: reports each membership change as text, as JSON or to a command.
  *
  * With -first, it instead follows whether this member is the leader (leader_watch.h). */
+#include "agent_view.h"
 #include "event_json.h"
 #include "leader_watch.h"
+#include "loop.h"
 #include "members_output.h"
 #include "pair_list.h"
 #include "readable_text.h"
@@ -47,6 +49,8 @@ static const char help[] =
     "  -tag <key>=<regexp>       With -first, as for `serf run`.\n" CLIENT_OPTIONS_HELP;
 
 enum { CHANGE_SIZE_MAX = 64 * 1024 * 1024, RECONNECT_INTERVAL_MS = 200 };
+
+#define COALESCE_PERIOD_NS (3 * NANOSECONDS_PER_S) /* the longest that an agent holds an event */
 
 struct member_watch {
     const struct watch_options *options;
@@ -175,14 +179,29 @@ static bool note_serving_members(struct member_watch *watch, struct rpc_client *
                                  struct buffer *error)
 {
     SCOPED(member_list_fini) struct member_list list = {0};
+    struct span answer;
     if (!watch->selection.service)
         return true;
-    if (!client_read_members(client, &list, error))
+    /* There is no timeout, because an -exec command may run before the answer is read. */
+    if (!rpc_client_call(client, RPC_MEMBERS, NULL, RPC_WAIT, &answer, error) ||
+        !member_list_read(&list, answer, error))
         return false;
     member_selection_apply(&watch->selection, &list);
     for (size_t i = 0; i < list.count; i++)
         text_map_set(&watch->serving, list.members[i].name, SPAN_EMPTY);
     return true;
+}
+
+/* A member that was away during the first fetch causes no event if it returns while its departure is
+ * being coalesced. Without a second fetch, its next departure would not be shown. */
+static bool note_returned_members(struct member_watch *watch, struct rpc_client *client,
+                                  struct buffer *error)
+{
+    uint64_t deadline = loop_now() + COALESCE_PERIOD_NS;
+    while (watch->selection.service && loop_now() < deadline)
+        if (!client_wait(client, deadline, error))
+            return false;
+    return note_serving_members(watch, client, error);
 }
 
 /* Follows one connection. Returns true when it is lost, or false, after printing an error, if the
@@ -196,7 +215,7 @@ static bool follow(struct member_watch *watch, struct rpc_client *client)
     rpc_client_on_record(client, on_member_event, watch);
     if (!rpc_client_call(client, RPC_STREAM, &stream, RPC_ANSWER_TIMEOUT_NS, NULL, &error))
         return client_error(&watch->options->client, "Error starting stream", &error) == 0;
-    if (note_serving_members(watch, client, &error))
+    if (note_serving_members(watch, client, &error) && note_returned_members(watch, client, &error))
         rpc_client_listen(client);
     return true;
 }
