@@ -112,6 +112,14 @@ def test_the_core_asks_the_system_for_nothing():
     assert not found
 
 
+def test_the_decisions_of_a_rollouts_participant_read_no_clock_and_do_no_work():
+    """They share a library with their driver, so the compiler would accept such a call."""
+    call = re.compile(r"\b(?:loop|unix_time|node|serf|checks|agent|file|maintenance|event_handlers|deployed_versions)_\w+\(")
+    paths = source_files("src/agent/rollouts/decisions/*.[ch]")
+    assert paths
+    assert not [f"{path}: {name}" for path in paths for name in call.findall(read(path))]
+
+
 PLACE = r"(?:[A-C]|\d+)(?:\.\d+)*"
 GAP = r"[\s*(,]+"
 

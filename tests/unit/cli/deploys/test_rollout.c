@@ -166,7 +166,7 @@ TEST(a_turn_of_another_rollout_is_noticed_whatever_its_rank)
 {
     WORLD(3);
     run_until(world, &pipeline->visits[0].finished_at);
-    world->machines[0].record.owner++;
+    world_agent_record(&world->machines[0])->owner++;
     assert_ends(world, ROLLOUT_SUPERSEDED, 1);
 }
 
@@ -489,7 +489,7 @@ TEST(an_unselected_instance_is_polled_without_a_rank_and_may_stay_silent)
         pipeline->end = 1;
         world->machines[1].is_mute = is_mute;
         assert_ends(world, ROLLOUT_SUCCEEDED, 1);
-        assert_int_equal(world->machines[1].record.rank, 0);
+        assert_int_equal(world_agent_record(&world->machines[1])->rank, 0);
         assert_int_equal((pipeline->visits[0].began_at - pipeline->start_at) / SECONDS(1),
                          is_mute ? 15 : 0);
     }
@@ -722,7 +722,7 @@ TEST(a_newcomer_may_be_catching_up_late_in_a_long_settle)
     run_for(world, SECONDS(800));
     newcomer->has_left = false;
     newcomer->is_drained = true;
-    newcomer->record.owner = CATCH_UP_ID;
+    world_agent_record(newcomer)->owner = CATCH_UP_ID;
     run_for(world, SECONDS(10));
     newcomer->is_drained = false;
     assert_ends(world, ROLLOUT_SUCCEEDED, 3);
@@ -733,7 +733,7 @@ TEST(a_machine_that_dies_late_in_its_catch_up_is_skipped)
     WORLD(3);
     struct machine *newcomer = &world->machines[2];
     newcomer->is_drained = true;
-    newcomer->record.owner = CATCH_UP_ID;
+    world_agent_record(newcomer)->owner = CATCH_UP_ID;
     run_for(world, pipeline->rollout.options.timeout + 2 * ROLLOUT_EVIDENCE_NS);
     world_power_off(world, newcomer, SECONDS(1000));
     assert_ends(world, ROLLOUT_SUCCEEDED, 2);

@@ -37,11 +37,6 @@ static void require(bool condition, const char *promise)
         violation = promise;
 }
 
-static uint64_t draw(struct world *world, uint64_t bound)
-{
-    return random_below(&world->random, bound);
-}
-
 /* --- the promises --- */
 
 /* News takes time, so only failures from before the previous step can be required to count. */
@@ -205,15 +200,16 @@ static void check_end(const struct world *world, const struct pipeline *pipeline
 
 static void draw_pipeline(struct world *world, struct pipeline *pipeline)
 {
-    pipeline->release = draw(world, 3) == 0 ? RELEASE_GOOD : (enum release)draw(world, RELEASES);
-    pipeline->handler_time = 1 + draw(world, SECONDS(8));
-    pipeline->delay = draw(world, SECONDS(draw(world, 2) ? 5 : 40));
+    pipeline->release =
+        world_draw(world, 3) == 0 ? RELEASE_GOOD : (enum release)world_draw(world, RELEASES);
+    pipeline->handler_time = 1 + world_draw(world, SECONDS(8));
+    pipeline->delay = world_draw(world, SECONDS(world_draw(world, 2) ? 5 : 40));
     struct rollout_options *options = &pipeline->rollout.options;
     options->timeout = SECONDS(30);
-    options->batch_is_percent = draw(world, 3) == 0;
-    options->batch = 1 + draw(world, options->batch_is_percent ? 100 : 4);
-    if (draw(world, 2))
-        options->min_healthy = draw(world, world->count);
+    options->batch_is_percent = world_draw(world, 3) == 0;
+    options->batch = 1 + world_draw(world, options->batch_is_percent ? 100 : 4);
+    if (world_draw(world, 2))
+        options->min_healthy = world_draw(world, world->count);
 }
 
 /* The last machine is not selected, so that -min-healthy=1 is always met. */
@@ -222,24 +218,26 @@ static struct scenario draw_scenario(struct world *world)
     static const unsigned intervals_ms[] = {200, 2000, 10000, 10000, 300000};
     static const unsigned losses[] = {0, 1, 10, 20};
     struct pipeline *first = world->pipelines, *second = first + 1;
-    struct scenario scenario = {.rival = (enum rival)draw(world, RIVALS)};
-    scenario.incident = draw(world, 2) ? NO_INCIDENT : (enum incident)draw(world, NO_INCIDENT);
-    scenario.incident_at = world->now + draw(world, SECONDS(60));
-    world->check_interval = intervals_ms[draw(world, 5)] * NANOSECONDS_PER_MS;
-    world->threshold = (uint16_t)(1 + draw(world, 3));
-    world->loss_percent = losses[draw(world, 4)];
-    world->keeps_schedule = draw(world, 3) == 0;
+    struct scenario scenario = {.rival = (enum rival)world_draw(world, RIVALS)};
+    scenario.incident =
+        world_draw(world, 2) ? NO_INCIDENT : (enum incident)world_draw(world, NO_INCIDENT);
+    scenario.incident_at = world->now + world_draw(world, SECONDS(60));
+    world->check_interval = intervals_ms[world_draw(world, 5)] * NANOSECONDS_PER_MS;
+    world->threshold = (uint16_t)(1 + world_draw(world, 3));
+    world->loss_percent = losses[world_draw(world, 4)];
+    world->keeps_schedule = world_draw(world, 3) == 0;
     draw_pipeline(world, first);
     draw_pipeline(world, second);
     first->end = second->end = world->count - 1;
     if (scenario.rival == DISJOINT)
         first->end = second->first = first->end / 2;
-    else if (first->end > 2 && draw(world, 4) == 0)
+    else if (first->end > 2 && world_draw(world, 4) == 0)
         scenario.drained = 1;
     if (scenario.drained)
-        world->machines[draw(world, first->end)].in_maintenance = true;
+        world->machines[world_draw(world, first->end)].in_maintenance = true;
     if (scenario.rival >= OVERLAPPING)
-        second->start_at = first->start_at + draw(world, SECONDS(draw(world, 4) ? 60 : 1));
+        second->start_at =
+            first->start_at + world_draw(world, SECONDS(world_draw(world, 4) ? 60 : 1));
     return scenario;
 }
 
@@ -255,8 +253,9 @@ static bool is_due_soon(const struct world *world, size_t index)
 
 static void cause_incident(struct world *world, struct scenario *scenario)
 {
-    size_t index = scenario->incident == LAST_ONE_CRASHES ? world->count - 2
-                                                          : (size_t)draw(world, world->count - 1);
+    size_t index = scenario->incident == LAST_ONE_CRASHES
+                       ? world->count - 2
+                       : (size_t)world_draw(world, world->count - 1);
     struct machine *machine = &world->machines[index];
     const struct visit *visit = &world->pipelines[0].visits[index];
     switch (scenario->incident) {
@@ -281,7 +280,8 @@ static void cause_incident(struct world *world, struct scenario *scenario)
         break;
     case SOME_REJECT_RELEASE:
         for (size_t i = 1; i < world->count; i++)
-            world->machines[i].rejects_release = !world->machines[i].deployed && draw(world, 2);
+            world->machines[i].rejects_release =
+                !world->machines[i].deployed && world_draw(world, 2);
         scenario->may_stop = true;
         break;
     case NO_INCIDENT:
@@ -306,7 +306,7 @@ static void run_scenario(uint64_t seed, size_t *endings)
                 endings[pipeline->rollout.status]++;
             }
         if (scenario.rival == RETRY && first->ended_at == world->now)
-            second->start_at = world->now + draw(world, SECONDS(3));
+            second->start_at = world->now + world_draw(world, SECONDS(3));
         require(world->now < SECONDS(2000), "a rollout ends");
     }
     if (violation)
