@@ -478,6 +478,7 @@ bool rolling_query_run(const struct rolling_query *rolling, struct rollout *roll
         add_to_history(&driver, "started", SPAN_EMPTY);
         good = roll(&driver);
         abandon_queued_turns(&driver);
+        rollout_recall_lost_turns(rollout);
         print_outcomes(&driver);
         rpc_client_on_record(client, NULL, NULL);
         report_failed_instances(&driver);

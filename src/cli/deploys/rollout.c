@@ -375,6 +375,14 @@ static void cancel_turn(struct rollout *rollout, struct rollout_instance *instan
     rollout->turns--;
 }
 
+/* Any poll or start can let a queued turn begin, so the report must be later than all of them. */
+static bool is_certainly_queued(const struct rollout *rollout,
+                                const struct rollout_instance *instance)
+{
+    return instance_is_queued(rollout, instance) && instance->heard_at == instance->polled_at &&
+           instance->heard_at > instance->sent_at;
+}
+
 bool rollout_abandon_queued(struct rollout *rollout)
 {
     bool is_certain = true;
@@ -382,12 +390,21 @@ bool rollout_abandon_queued(struct rollout *rollout)
         struct rollout_instance *instance = rollout->instances[i];
         if (!instance_is_queued(rollout, instance) || instance->failure)
             continue;
-        if (instance->heard_at == instance->polled_at && instance->heard_at > instance->sent_at)
+        if (is_certainly_queued(rollout, instance))
             cancel_turn(rollout, instance);
         else
             is_certain = false;
     }
     return is_certain;
+}
+
+void rollout_recall_lost_turns(struct rollout *rollout)
+{
+    for (size_t i = 0; i < rollout->count; i++) {
+        struct rollout_instance *instance = rollout->instances[i];
+        if (instance->has_lost_turn && rollout_outcome(rollout, instance) == OUTCOME_UNTOUCHED)
+            instance->phase = TURN_VERIFYING;
+    }
 }
 
 static void follow_handlers(struct rollout *rollout, struct rollout_instance *instance,
@@ -406,6 +423,7 @@ static void follow_handlers(struct rollout *rollout, struct rollout_instance *in
 static void follow_turn(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
 {
     if (is_shutting_down(rollout, instance) && !instance_is_alive(instance)) {
+        instance->has_lost_turn |= !is_certainly_queued(rollout, instance);
         cancel_turn(rollout, instance); /* It is skipped, as if it had left a moment earlier. */
         rollout->step_began = rollout->fresh_from = now;
         return;

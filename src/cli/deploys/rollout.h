@@ -10,7 +10,7 @@
  * following, which test_rollout_promises.c checks under random faults:
  *
  * 1. A turn succeeds only when the query's handlers have finished and succeeded. If a handler names
- *    the query, one for all events can neither pass nor fail the turn (local_turns.c).
+ *    the query, one for all events can neither pass nor fail the turn (turn_starts.c).
  * 2. The second turn begins only after the first instance has passed as many further runs of its
  *    checks as would reveal a failure. The last one begins after 2 to 28 seconds, and after 20 with
  *    default checks. Later turns do not wait for this, but success needs the same evidence from
@@ -174,6 +174,7 @@ struct rollout_instance {
     bool is_newcomer;          /* it has not been available all along, and may still be booting */
     bool may_stand_by;         /* after its turn, because it is a replica */
     bool is_retiring;          /* it is drained after its turn, so that it may leave */
+    bool has_lost_turn;        /* its machine shut down after the handlers may have started */
     bool has_acked;            /* the query of its turn; set by the driver */
 };
 
@@ -246,6 +247,10 @@ bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query
  * their agents will drop those. Returns false while one of them has yet to answer its last poll,
  * or if its start was sent again after that poll. */
 bool rollout_abandon_queued(struct rollout *rollout);
+
+/* After that, makes the instances unverified whose machines shut down in their turns, and are back but
+ * have had no second turn. They may no longer have their old release. */
+void rollout_recall_lost_turns(struct rollout *rollout);
 
 static inline bool rollout_has_ended(const struct rollout *rollout)
 {

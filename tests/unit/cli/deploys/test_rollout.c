@@ -624,6 +624,38 @@ TEST(a_machine_that_shuts_down_in_its_turn_is_skipped_unless_it_is_the_first)
         }
 }
 
+TEST(a_machine_that_returns_after_a_shutdown_in_its_turn_is_untouched_only_if_that_was_queued)
+{
+    static const struct {
+        bool is_queued, returns;
+        enum instance_outcome outcome;
+    } cases[] = {{false, true, OUTCOME_UNVERIFIED},
+                 {true, true, OUTCOME_UNTOUCHED},
+                 {false, false, OUTCOME_SKIPPED}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        WORLD(4);
+        struct rollout *rollout = &pipeline->rollout;
+        struct machine *machine = &world->machines[1];
+        rollout->options.is_deploy = true;
+        machine->queue_blocked_until = cases[i].is_queued ? FOREVER_NS : 0;
+        run_until(world, &pipeline->visits[1].began_at);
+        machine->in_maintenance = true;
+        run_for(world, SECONDS(2));
+        while (world->packet_count > 0)
+            world_step(world);
+        world_shut_down(world, machine);
+        run_until(world, &world->machines[2].handler_ends_at);
+        if (cases[i].returns)
+            world_power_on(world, machine);
+        world->machines[2].rejects_release = true;
+        assert_ends(world, ROLLOUT_HANDLER_FAILED, 2);
+        rollout_recall_lost_turns(rollout);
+        assert_int_equal(pipeline->visits[1].runs, !cases[i].is_queued);
+        assert_int_equal(rollout_outcome(rollout, rollout->instances[1]), cases[i].outcome);
+        assert_int_equal(rollout_outcome(rollout, rollout->instances[3]), OUTCOME_UNTOUCHED);
+    }
+}
+
 TEST(a_script_that_fails_on_a_drained_machine_is_excused_only_by_a_leave)
 {
     for (int leaves = 0; leaves < 2; leaves++) {
