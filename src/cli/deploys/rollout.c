@@ -656,6 +656,11 @@ static bool make_start(struct rollout *rollout, uint64_t now, struct rollout_que
     struct rollout_instance *instance = fill_batch(rollout, now);
     if (!instance && !(instance = find_start_to_resend(rollout)))
         return false;
+    /* The agent does not have the turn, so nothing has kept another catch-up from beginning. */
+    if (instance->report.owner != rollout->options.id && catch_up_lacks_claim(rollout, instance)) {
+        set_status(rollout, ROLLOUT_SUPERSEDED, instance);
+        return false;
+    }
     instance->sent_at = now;
     instance->request.rank = rollout->rank;
     uint64_t limit = rollout->options.timeout + catch_up_extend_start(instance);
@@ -697,6 +702,7 @@ bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query
         follow(rollout, rollout->instances[i], now);
     if (!rollout_has_ended(rollout) && rollout->running == 0)
         take_next_step(rollout, now);
-    return !rollout_has_ended(rollout) &&
-           (make_start(rollout, now, query) || polls_make_next(rollout, now, query));
+    if (!rollout_has_ended(rollout) && make_start(rollout, now, query))
+        return true;
+    return !rollout_has_ended(rollout) && polls_make_next(rollout, now, query);
 }

@@ -176,6 +176,8 @@ void catch_up_note_report(struct rollout *rollout, struct rollout_instance *inst
         restart_step(rollout, &instance->report, before, polled_at);
     if (instance->phase != TURN_RUNNING)
         return;
+    if (!shows_claim(instance, polled_at))
+        rollout->claimed_at = 0;
     if ((instance_is_queued(rollout, instance) && instance->report.behind_catch_up) ||
         catch_up_has_overtaken(rollout, instance))
         excuse_wait(instance, polled_at);

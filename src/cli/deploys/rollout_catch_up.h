@@ -53,7 +53,8 @@ void catch_up_review_claim(struct rollout *rollout, const struct rollout_instanc
 struct rollout_instance *catch_up_claim(struct rollout *rollout, struct rollout_instance *next,
                                         uint64_t now, enum rollout_status *status);
 
-/* Returns whether `next` needs a claim, but its batch has begun without one. */
+/* Returns whether `next` needs a claim, but its batch has begun without one, or has lost it because
+ * the polls have paused. */
 bool catch_up_lacks_claim(const struct rollout *rollout, const struct rollout_instance *next);
 
 /* Returns whether an instance was failing when its turn began, and has since returned to discovery.
@@ -68,8 +69,8 @@ bool catch_up_lacks_exclusion(const struct rollout *rollout,
  * catch-up may begin while a deploy is stalled, and must not be the end of that deploy. */
 bool catch_up_is_displaced(const struct rollout *rollout, uint64_t rank);
 
-/* Adjusts the time limits and the pending start for a catch-up that the instance's new report shows.
- * Call it while `heard_at` is still the time of the report `before`. */
+/* Adjusts the time limits and the pending start for a catch-up that the instance's new report shows,
+ * and drops a claim that has lapsed. Call it while `heard_at` is still the time of the report `before`. */
 void catch_up_note_report(struct rollout *rollout, struct rollout_instance *instance,
                           const struct turn_report *before, uint64_t polled_at);
 

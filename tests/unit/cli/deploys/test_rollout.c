@@ -717,6 +717,40 @@ TEST(simultaneous_catch_ups_overlap_only_on_instances_that_are_out_of_discovery)
     }
 }
 
+/* Its agent withdraws the queued turn, and another catch-up finds no claim any more. */
+TEST(a_catch_up_repeats_a_withdrawn_start_after_a_stall_only_if_its_instance_is_out_of_discovery)
+{
+    for (int is_serving = 0; is_serving < 2; is_serving++) {
+        WORLD(3);
+        struct pipeline *other = pipeline + 1;
+        world->machines[0].is_broken = !is_serving;
+        world->machines[0].queue_blocked_until = FOREVER_NS;
+        make_catch_up(pipeline, 0, pipeline->start_at);
+        run_until(world, &pipeline->visits[0].began_at);
+        pipeline->is_stalled = true;
+        make_catch_up(other, 1, world->now + 2 * TURN_BUSY_NS);
+        run_until(world, &world->machines[1].handler_ends_at);
+        pipeline->is_stalled = false;
+        world->machines[0].queue_blocked_until = 0;
+        run_until(world, &pipeline->ended_at);
+        assert_int_equal(pipeline->visits[0].runs, !is_serving);
+        assert_int_equal(pipeline->rollout.status,
+                         is_serving ? ROLLOUT_SUPERSEDED : ROLLOUT_SUCCEEDED);
+    }
+}
+
+TEST(a_stall_does_not_stop_a_catch_up_whose_script_has_started)
+{
+    WORLD(3);
+    make_catch_up(pipeline, 0, pipeline->start_at);
+    pipeline->end = 2;
+    run_until(world, &world->machines[0].handler_ends_at);
+    pipeline->is_stalled = true;
+    run_for(world, TURN_BUSY_NS + SECONDS(1));
+    pipeline->is_stalled = false;
+    assert_ends(world, ROLLOUT_SUCCEEDED, 2);
+}
+
 /* The deploy stalls for long enough to look dead, and the catch-up takes longer than its timeout. */
 TEST(a_catch_up_at_any_moment_neither_stops_a_deploy_nor_undoes_it)
 {
