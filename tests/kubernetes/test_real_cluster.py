@@ -7,12 +7,14 @@ import json
 import os
 import re
 import time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from agents import REPOSITORY, wait_until
+from agents import REPOSITORY, timeout_after, wait_until
 from containers import podman, version
+from kube_objects import HTTP_PORT
 from manifests import TOOLS, unpack
 from real import cluster
 from real.findings import PodFindings
@@ -55,13 +57,80 @@ def base(kubernetes):
     return namespace
 
 
-def test_the_commands_of_the_readme_start_five_pods_that_find_each_other(kubernetes):
-    namespace = Namespace(kubernetes, "readme", "baseline")
+def members_at(address):
+    """Returns nothing until the pod's agent answers."""
+    try:
+        with urllib.request.urlopen(f"http://{address}:{HTTP_PORT}/v1/members", timeout=5) as response:
+            return json.load(response)["members"]
+    except OSError:
+        return []
+
+
+def wait_listed(namespace, count, departed=()):
+    """Waits until there are `count` pods, each of which lists them all as alive, and every other member as left. Returns
+    their names. A pod that keeps running must not be listed as leaving at any time."""
+    leaving = set()
+
+    def agree():
+        pods = {name: pod["status"].get("podIP") for name, pod in namespace.pods().items()}
+        lists = {name: members_at(address) if address else [] for name, address in pods.items()}
+        leaving.update((viewer, member["name"]) for viewer, members in lists.items() for member in members
+                       if member["status"] == "leaving" and member["addr"].startswith(f"{pods.get(member['name'])}:"))
+        for viewer, members in lists.items():
+            seen = {member["name"]: member["status"] for member in members}
+            if seen != {**dict.fromkeys([*seen, *departed], "left"), **dict.fromkeys(pods, "alive")}:
+                return False, f"{viewer} lists {seen}, and there are {pods}"
+        return len(pods) == count and set(pods), pods
+    names = wait_until(agree, f"{count} pods list each other", timeout_after(20))
+    assert not [f"{viewer} listed {name} as leaving" for viewer, name in leaving if name in names]
+    return names
+
+
+def scale_to_two_and_back(namespace, scale):
+    """Returns the names of the five pods before and after. One of the two others is replaced in between, so that it
+    learns of the departures only through a push/pull."""
+    before = wait_listed(namespace, 5)
+    scale(2)
+    staying = wait_listed(namespace, 2, departed=before)
+    for pod in before - staying:
+        namespace.must("wait", "--for=delete", f"pod/{pod}", "--timeout=150s")
+    namespace.must("delete", "pod", max(staying))
+    wait_listed(namespace, 2)
+    scale(5)
+    after = wait_listed(namespace, 5)
+    assert set(namespace.wait_one_cluster()) == after
+    assert not [line for pod in after for line in namespace.events(pod, "Failed")]
+    return before, after
+
+
+def test_the_commands_of_the_readme_start_five_pods_that_scale_down_and_up(kubernetes):
+    """These are the original example's four steps, the last of which reads a pod's log."""
+    namespace = Namespace(kubernetes, "readme", "baseline", "name=serf")
     *setup, members = map(str.split, re.findall(r"(?m)^\$ kubectl ([^#\n]*)", (REPOSITORY / "README.md").read_text("utf-8")))
     for words in setup:
         namespace.must(*words)
     wait_until(lambda: ((done := namespace.kubectl(*members)).stdout.count(" alive") == 5, done), "five members are alive")
+    pods, service = wait_listed(namespace, 5), namespace.get("service", "serf")["spec"]["clusterIP"]
+    for pod in pods:
+        log = namespace.must("logs", pod)
+        assert f"serf: starting args(agent -config-dir /etc/serf -retry-join {service})" in log
+        assert set(re.findall(r"EventMemberJoin: (\S+)", log)) == pods
+    before, after = scale_to_two_and_back(namespace, lambda count: namespace.must("scale", "rc", "serf", f"--replicas={count}"))
+    assert len(before & after) == 1
     namespace.must("delete", "rc", "serf")
+
+
+def test_the_members_of_the_chart_s_statefulset_are_alive_again_when_they_scale_down_and_up(kubernetes):
+    namespace = Namespace(kubernetes, "scaled")
+    for _ in range(2):
+        kubernetes.add_volumes()
+
+    def scale(count):
+        namespace.helm("upgrade", "--install", "serf", CHART, f"--set=kind=StatefulSet,replicas={count}")
+    scale(5)
+    before, after = scale_to_two_and_back(namespace, scale)
+    assert before == after
+    namespace.helm("uninstall", "serf")
 
 
 def create_keyring(namespace):
