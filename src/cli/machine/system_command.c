@@ -58,3 +58,11 @@ bool system_run(const char *command, struct buffer *error)
     return system_capture(command, SPAN_EMPTY, &output) ||
            buffer_refuse(error, "\"%s\" failed: %s", command, buffer_text(&output));
 }
+
+/* A warning on standard error must not become part of the value. */
+bool system_unit_property(const char *unit, const char *property, struct buffer *value)
+{
+    return system_capture(
+        FORMATTED("systemctl show --property=%s --value %s 2>/dev/null", property, unit),
+        SPAN_EMPTY, value);
+}

@@ -24,6 +24,10 @@ static inline bool system_succeeds(const char *command)
 /* Like system_succeeds, but on failure appends the command and its output to `error`. */
 bool system_run(const char *command, struct buffer *error);
 
+/* Appends the value of a systemd unit's property, such as "ActiveState". Returns false if systemctl
+ * fails. */
+bool system_unit_property(const char *unit, const char *property, struct buffer *value);
+
 /* Formats a path or a command into a temporary that lives until the end of the enclosing block. The
  * result must fit, which leaves space for one path from the user. */
 #define FORMATTED(...) format_into((char[FORMATTED_SIZE]){0}, __VA_ARGS__)

@@ -44,8 +44,20 @@ bool catch_up_unit_plan(struct setup *setup, bool wanted)
 
 static bool is_between_attempts(const char *unit)
 {
-    return system_succeeds(FORMATTED(
-        "systemctl is-enabled %s && systemctl is-active %s | grep -x activating", unit, unit));
+    BUFFER(state, SYSTEM_OUTPUT_SIZE_MAX);
+    return system_succeeds(FORMATTED("systemctl is-enabled %s", unit)) &&
+           system_unit_property(unit, "ActiveState", &state) &&
+           span_equal_text(buffer_span(&state), "activating");
+}
+
+static bool is_unfinished(const char *unit)
+{
+    BUFFER(value, SYSTEM_OUTPUT_SIZE_MAX);
+    if (!system_unit_property(unit, "SubState", &value))
+        return false;
+    const struct span state = buffer_span(&value);
+    return state.size > 0 && !span_equal_text(state, "exited") && !span_equal_text(state, "dead") &&
+           !span_equal_text(state, "failed");
 }
 
 bool catch_up_unit_start(struct setup *setup)
@@ -65,9 +77,7 @@ bool catch_up_units_restart(struct setup *setup)
 bool catch_up_unit_interrupt(struct setup *setup)
 {
     const char *unit = UNIT(setup->options->name);
-    if (!system_succeeds(FORMATTED(
-            "systemctl show --property=SubState --value %s | grep -Evx 'exited|dead|failed'",
-            unit)))
+    if (!is_unfinished(unit))
         return true;
     return change_run(&setup->change, FORMATTED("systemctl stop %s", unit),
                       FORMATTED("systemctl restart %s", unit));

@@ -107,8 +107,12 @@ static bool is_script_running(const char *name)
 /* The unit is also busy while systemd stops the processes that the script has left behind. */
 static bool is_script_unit_busy(const char *name)
 {
-    return system_succeeds(FORMATTED(
-        "systemctl is-active %s | grep -Ex 'active|activating|deactivating'", SCRIPT_UNIT(name)));
+    BUFFER(value, SYSTEM_OUTPUT_SIZE_MAX);
+    if (!system_unit_property(SCRIPT_UNIT(name), "ActiveState", &value))
+        return false;
+    const struct span state = buffer_span(&value);
+    return span_equal_text(state, "active") || span_equal_text(state, "activating") ||
+           span_equal_text(state, "deactivating");
 }
 
 static bool plan_no_deploys(struct setup *setup, const char *name)
