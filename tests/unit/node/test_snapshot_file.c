@@ -13,6 +13,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 #include "unit_test.h"
 
@@ -33,12 +34,27 @@ int fsync(int descriptor)
 }
 
 static atomic_uint background_syncs, synced_size;
+static atomic_bool background_sync_fails;
 
 int fdatasync(int descriptor)
 {
     background_syncs++;
     synced_size = (unsigned)lseek(descriptor, 0, SEEK_END);
-    return 0;
+    errno = EIO;
+    return atomic_exchange(&background_sync_fails, false) ? -1 : 0;
+}
+
+static atomic_uint skipped_s;
+
+int clock_gettime(clockid_t clock, struct timespec *time)
+{
+#ifdef SYS_clock_gettime64
+    int result = (int)syscall(SYS_clock_gettime64, clock, time);
+#else
+    int result = (int)syscall(SYS_clock_gettime, clock, time);
+#endif
+    time->tv_sec += clock == CLOCK_MONOTONIC ? skipped_s : 0;
+    return result;
 }
 
 static atomic_uint write_delay_us; /* UINT_MAX: the disk hangs */
@@ -93,6 +109,7 @@ static int set_up(void **state)
     buffer_init(&said, 65536);
     buffer_init(&anew, 65536);
     written_anew = 0;
+    skipped_s = 0;
     write_delay_us = 0;
     return 0;
 }
@@ -514,6 +531,27 @@ TEST_F(what_a_sync_lost_is_written_anew, set_up, tear_down)
     assert_file("clock: 1\nclock: 2\n");
     assert_string_equal(buffer_text(&said), "serf: failed to sync snapshot: input/output error\n"
                                             "serf: Snapshot is being kept again\n");
+}
+
+TEST_F(a_failed_background_sync_is_logged_and_the_file_is_rewritten_later, set_up, tear_down)
+{
+    struct snapshot_file *file = open_it();
+    buffer_append_text(&anew, "clock: 1\nclock: 2\n");
+    background_sync_fails = true;
+    snapshot_file_append(file, span_text("clock: 2\n"), true);
+    for (uint64_t end = loop_now() + NANOSECONDS_PER_MINUTE; said.size == 0 && loop_now() < end;) {
+        loop_turn(loop, false);
+        usleep(1000);
+    }
+    assert_string_equal(buffer_text(&said), "serf: failed to sync snapshot: input/output error\n");
+    loop_turn(loop, false);
+    assert_int_equal(written_anew, 0);
+    skipped_s += 30;
+    wait_for_size(anew.size, loop);
+    snapshot_file_append(file, span_text("clock: 3\n"), false);
+    snapshot_file_close(file);
+    assert_file("clock: 1\nclock: 2\nclock: 3\n");
+    assert_int_equal(written_anew, 1);
 }
 
 TEST_F(a_directory_that_was_removed_and_is_back_gets_the_whole_file, set_up, tear_down)
