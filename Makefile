@@ -157,6 +157,7 @@ test-all: ## also test packages, images, ARM, a real Kubernetes and the last rel
 	@tools/unpack-serf
 	@tools/unpack-haproxy
 	@tools/unpack-haproxy experimental
+	@tools/unpack-resolved
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes-tools --optional traefik
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."

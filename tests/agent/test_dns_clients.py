@@ -35,7 +35,8 @@ def recipe(title):
 
 
 def installed(program):
-    path = shutil.which(program, path=f"{os.environ['PATH']}:{REPOSITORY}/build/kubernetes/bin:/lib/systemd")
+    build = REPOSITORY / "build"
+    path = shutil.which(program, path=f"{os.environ['PATH']}:{build}/kubernetes/bin:{build}/resolved:/lib/systemd")
     if not path:
         pytest.skip(f"{program} is not installed")
     return path
@@ -144,7 +145,7 @@ def test_dig_prints_what_the_first_example_shows(agent):
 def network_for_resolved(private_network):
     """Lets systemd-resolved bind port 53, and gives it the configured link without which it asks no server.
 
-    The test runs only where it is installed already, because its package replaces /etc/resolv.conf."""
+    `make test-all` provides the program with tools/unpack-resolved."""
     installed("systemd-resolved")
     first_port = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
     before = first_port.read_text("ascii")
@@ -195,7 +196,8 @@ def with_resolver(host, write):
             write("resolv.conf", f"nameserver {host}\n"), write("nsswitch.conf", "hosts: dns\n")]
 
 
-@pytest.fixture(name="resolver", params=["dnsmasq", "unbound", "CoreDNS", "systemd-resolved"])
+@pytest.fixture(name="resolver", params=[
+    "dnsmasq", "unbound", "CoreDNS", pytest.param("systemd-resolved", marks=pytest.mark.slow)])
 def _resolver(request, agent, start, write):
     if request.param == "systemd-resolved":
         request.getfixturevalue("network_for_resolved")
