@@ -3,7 +3,7 @@
 .DEFAULT_GOAL := build
 .PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart dist \
     format lint test-packaging test-machines test-asan test-ci test-all release-check bench fuzz soak \
-    sim-search bed-search mutate proof screenshot
+    sim-search bed-search mutate proof screenshot coverage
 
 # On Debian and Ubuntu, the system's programs come first, because another Python in the PATH would lack the modules.
 debian_bin := $(shell grep -qsx -e ID=debian -e ID=ubuntu /etc/os-release && command -v apt-get >/dev/null && echo /usr/bin)
@@ -73,7 +73,7 @@ install: build ## install under PREFIX (/usr/local), staged in DESTDIR
 
 clean: ## stop the local cluster and remove everything that was built
 	@if [ -d build/cluster ]; then $(PYTHON) tools/cluster down; fi
-	@rm -rf build build-asan build-tsan build-fuzz build-release build-release-* build-deb dist
+	@rm -rf build build-asan build-tsan build-fuzz build-coverage build-release build-release-* build-deb dist
 
 help: ## show this list
 	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", headings++ ? "\n" : "", substr($$0, 5) } \
@@ -162,6 +162,12 @@ test-all: ## also test packages, images, ARM, a real Kubernetes and the last rel
 	@tools/install-kubernetes-tools --optional traefik
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
 	@TEST_ALL=1 $(PYTHON) tools/run-tests $(if $(filter-out 0,$(CONTINUE)),--continue) $(if $(filter-out 0,$(FRESH)),--fresh) all
+
+coverage: ## the lines of each module that `make test` executes, or some tests: make coverage ONLY=unit
+	@tools/install-packages $(test_packages) coverage
+	@tools/unpack-serf
+	@tools/unpack-haproxy
+	@$(PYTHON) tools/measure-coverage $(ONLY)
 
 release-check: ## check versions and upgrade notes, then run the last release's tests on this build
 	@tools/install-packages $(test_packages) install-test package machine

@@ -33,8 +33,14 @@ os_sources = files(
 )
 os_includes = include_directories('.')
 # c-ares 1.34 deprecates calls whose successors 1.18 lacks.
+os_arguments = ['-DCARES_NO_DEPRECATED']
+# GCC saves the coverage counters before an exec, and notes that it has. After vfork, that note would
+# be in the agent's own memory, and nothing that follows its first handler would be counted.
+if get_option('b_coverage')
+  os_arguments += '-fno-builtin-execve'
+endif
 os_library = static_library('os', os_sources, include_directories: os_includes,
-  c_args: '-DCARES_NO_DEPRECATED',
+  c_args: os_arguments,
   dependencies: [base, libcares, threads])
 os = declare_dependency(link_with: os_library, include_directories: os_includes,
   dependencies: [base, libcares, threads])
