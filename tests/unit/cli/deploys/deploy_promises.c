@@ -146,6 +146,28 @@ static void read_names(const struct world *world, struct span names, bool *is_li
         is_listed[i] = span_contains(names, world->machines[i].name);
 }
 
+/* The agent must have been there to report the script, and an operator's maintenance hides it. */
+static void check_earlier_scripts(struct audit *audit, const struct run *deploy)
+{
+    const struct world *world = audit->shell.world;
+    uint64_t start_at = deploy->command.pipeline.start_at;
+    for (size_t i = 0; i < world->count; i++) {
+        const struct instance_history *history = &audit->histories[i];
+        if (history->available_since && history->available_since + NEWS_NS < start_at &&
+            history->script_began_at < start_at)
+            require_always(audit, PROMISE_ONE_SCRIPT, !world->machines[i].handler_ends_at);
+    }
+}
+
+static void on_turn(struct audit *audit, struct run *run, struct span name)
+{
+    const struct world *world = audit->shell.world;
+    run->command.pipeline.visits[world_find_machine(world, name) - world->machines].began_at =
+        world->now;
+    if (run->service == WEB && !run->node && !is_catch_up(run))
+        check_earlier_scripts(audit, run);
+}
+
 static void on_line(struct pipeline *pipeline, struct span line)
 {
     struct run *run = (struct run *)pipeline;
@@ -160,8 +182,7 @@ static void on_line(struct pipeline *pipeline, struct span line)
     if (span_cut_start(line, "Untouched: ", &rest) && !is_catch_up(run))
         read_names(world, rest, run->is_untouched);
     if (span_cut_start(line, "Deploying to ", &rest))
-        pipeline->visits[world_find_machine(world, take_field(&rest, " ")) - world->machines]
-            .began_at = world->now;
+        on_turn(audit, run, take_field(&rest, " "));
     run->has_stopped |= span_starts_with(line, "Error");
     run->has_warned |= span_contains(line, "warning: this deploy");
     if (run->service == WEB && span_contains(line, "this deploy is not complete")) {

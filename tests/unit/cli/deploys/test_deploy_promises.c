@@ -247,6 +247,8 @@ static bool deploy_other_service(struct scenario *scenario, struct machine *mach
 
 static bool crash_agent(struct scenario *scenario, struct machine *machine)
 {
+    if (machine->handler_ends_at && one_in(scenario, 2)) /* so that it lasts into the next deploy */
+        machine->handler_ends_at += SECONDS(LONG_SCRIPT_S / 2);
     world_restart_agent(scenario->world, machine);
     return true;
 }
@@ -615,4 +617,26 @@ TEST(deploys_and_catch_ups_keep_their_promises)
     assert_int_equal(violations, 0);
     for (size_t i = 0; i < PROMISES; i++)
         assert_true(tested[i] > 0); /* or the scenarios have lost their faults */
+}
+
+/* Few random scenarios get this far. */
+TEST(the_summary_does_not_call_a_machine_untouched_that_has_shut_down_in_its_turn_and_returned)
+{
+    SCOPED(scenario_fini) struct scenario scenario = {.world = world_new(1, 4)};
+    struct world *world = scenario.world;
+    world->pipelines[0].start_at = 0;
+    audit_begin(&scenario.audit, world);
+    struct run *deploy = new_deploy(&scenario, WEB);
+    start(&scenario, deploy, "");
+    while (is_running(deploy) && !world->machines[1].handler_ends_at)
+        step(&scenario);
+    assert_true(scale_in(&scenario, &world->machines[1]));
+    while (is_running(deploy) && !world->machines[2].handler_ends_at)
+        step(&scenario);
+    world_power_on(world, &world->machines[1]);
+    world->machines[2].handler_ends_at = FOREVER_NS;
+    while (is_running(deploy))
+        step(&scenario);
+    assert_true(scenario.audit.is_tested[PROMISE_UNTOUCHED]);
+    assert_null(scenario.audit.violation);
 }
