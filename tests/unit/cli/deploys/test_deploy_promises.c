@@ -13,7 +13,7 @@
 
 enum { SEEDS = 400, TIMEOUT_S = 20, LONG_SCRIPT_S = 30 };
 
-#define MILLISECONDS(count) ((uint64_t)(count)*NANOSECONDS_PER_MS)
+#define MILLISECONDS(count) (NANOSECONDS_PER_MS * (uint64_t)(count))
 #define RETRY_NS            SECONDS(10) /* of the unit that catches up at boot */
 
 /* What is going to happen to a machine. A time is 0 if nothing is. */
