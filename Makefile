@@ -122,9 +122,9 @@ dist: ## everything that a release publishes, in dist/release: make dist IMAGE=r
 
 ##@ Development
 
-format: ## format the C files with clang-format
+format: ## format the C files with clang-format 19
 	@tools/install-packages lint
-	@clang-format -i $(c_files)
+	@"$$(command -v clang-format-19 || echo clang-format)" -i $(c_files)
 
 lint: ## check formatting, the project's own rules and the documentation, and run the linters
 	@tools/install-packages build cluster lint

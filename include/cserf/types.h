@@ -146,10 +146,7 @@ struct cserf_query_options {
     uint8_t relay_factor; /* also relay each response through this many other members */
 };
 
-#define CSERF_QUERY_OPTIONS                                                                        \
-    {                                                                                              \
-        sizeof(struct cserf_query_options), NULL, 0, NULL, 0, 0, false, 0                          \
-    }
+#define CSERF_QUERY_OPTIONS {sizeof(struct cserf_query_options), NULL, 0, NULL, 0, 0, false, 0}
 
 enum cserf_answer_type {
     CSERF_ANSWER_ACK = 1,

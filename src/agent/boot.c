@@ -102,7 +102,7 @@ static void add_address(struct boot_arguments *arguments, int position)
 {
     for (int i = arguments->count; i > position; i--)
         arguments->words[i + 1] = arguments->words[i - 1];
-    arguments->words[position] = (char *)(uintptr_t) "-retry-join";
+    arguments->words[position] = (char *)(uintptr_t)"-retry-join";
     arguments->words[position + 1] = arguments->address;
     arguments->count += 2;
 }

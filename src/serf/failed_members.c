@@ -15,9 +15,7 @@ struct failed_member {
 };
 
 #define FIELD(index, name, type, member)                                                           \
-    {                                                                                              \
-        MSGPACK_NAME(name), type, offsetof(struct failed_member, member), index, false             \
-    }
+    {MSGPACK_NAME(name), type, offsetof(struct failed_member, member), index, false}
 
 static const struct msgpack_field fields[] = {
     FIELD(0, "Addr", FIELD_BYTES, address), FIELD(1, "Age", FIELD_U64, age),

@@ -1,7 +1,7 @@
 /* The round-trip histogram and the list of recently rejected peers. */
 #include "swim_metrics.h"
 
-#define MICROSECONDS(n) ((n)*NANOSECONDS_PER_US)
+#define MICROSECONDS(n) ((n) * NANOSECONDS_PER_US)
 
 const uint64_t round_trip_bounds[ROUND_TRIP_BOUNDS] = {
     MICROSECONDS(250),    MICROSECONDS(500),    MICROSECONDS(1000),   MICROSECONDS(2500),

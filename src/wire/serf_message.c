@@ -4,10 +4,7 @@
  * struct, which matters only for peers that encode structs as arrays. */
 #include "serf_message.h"
 
-#define STRUCTURE(fields)                                                                          \
-    {                                                                                              \
-        fields, sizeof(fields) / sizeof(fields)[0]                                                 \
-    }
+#define STRUCTURE(fields) {fields, sizeof(fields) / sizeof(fields)[0]}
 
 static const struct msgpack_field leave_intent_fields[] = {
     {MSGPACK_NAME("LTime"), FIELD_U64, offsetof(struct leave_intent, ltime), 0, false},

@@ -127,6 +127,6 @@ uint32_t host_logged_times(struct host *host, const char *text);
 /* Returns whether every running host lists exactly the running hosts as alive. */
 bool network_agrees(struct network *network);
 
-#define SECONDS(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define SECONDS(n) ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 #endif

@@ -204,12 +204,13 @@ def test_every_test_directory_has_a_readme():
 
 
 def test_c_files_are_laid_out_by_clang_format():
-    tool = shutil.which("clang-format")
+    tool = shutil.which("clang-format-19") or shutil.which("clang-format")
     if not tool:
         pytest.skip("clang-format is not installed: tools/install-packages lint")
-    if "version 14." not in subprocess.run([tool, "--version"], capture_output=True, text=True, check=True).stdout:
-        pytest.skip("the source is formatted with clang-format 14 (Debian 12), and other versions break some lines differently")
-    files = source_files("src/**/*.[ch]", "tools/sim/*.[ch]", "include/**/*.h", "examples/*.c", "tests/**/*.[ch]")
+    if "version 19." not in subprocess.run([tool, "--version"], capture_output=True, text=True, check=True).stdout:
+        pytest.skip("the source is formatted with clang-format 19: tools/install-packages lint")
+    files = source_files("src/**/*.[ch]", "tools/sim/*.[ch]", "include/**/*.h", "examples/*.c", "bench/*.[ch]",
+                         "tests/**/*.[ch]")
     result = subprocess.run([tool, "--dry-run", "-Werror", *files], capture_output=True, text=True,
                             check=False)
     assert result.returncode == 0, result.stderr[-4000:]

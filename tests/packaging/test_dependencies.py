@@ -80,7 +80,7 @@ def test_a_target_installs_every_listed_program_that_its_tests_look_for(target, 
 
 
 def test_make_lint_installs_the_linters_and_make_test_does_not():
-    linters = {"clang-tidy", "clang-format", "flake8", "mypy", "shellcheck"}
+    linters = {"clang-tidy", "clang-format-19", "flake8", "mypy", "shellcheck"}
     assert linters <= set(packages_of("lint"))
     assert not {"clang", *linters} & set(packages_of("test"))
     assert "install-kubernetes" not in commands_of("test")

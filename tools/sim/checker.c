@@ -650,7 +650,7 @@ static void check_settled(struct checker *checker, uint64_t now)
 
 void checker_due(struct checker *checker, uint64_t now)
 {
-    static void (*const checks[])(struct checker * checker,
+    static void (*const checks[])(struct checker *checker,
                                   uint64_t now) = {check_crashes, check_failures, check_settled};
     for (enum check i = 0; i < CHECKS && checker->healthy; i++)
         if (!checker->checked[i] && now >= due(checker, i)) {

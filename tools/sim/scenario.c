@@ -14,9 +14,7 @@ struct value {
 };
 
 #define VALUE(structure, name)                                                                     \
-    {                                                                                              \
-#name, offsetof(struct structure, name), sizeof(((struct structure *)0)->name)             \
-    }
+    {#name, offsetof(struct structure, name), sizeof(((struct structure *)0)->name)}
 
 static const struct value link_values[] = {
     VALUE(link, delay_min), VALUE(link, delay_max), VALUE(link, loss),
@@ -51,10 +49,7 @@ static const struct value scenario_values[] = {
     {0},
 };
 
-#define EXPECTATION(name)                                                                          \
-    {                                                                                              \
-        "expect_" #name, offsetof(struct expectations, name), sizeof(bool)                         \
-    }
+#define EXPECTATION(name) {"expect_" #name, offsetof(struct expectations, name), sizeof(bool)}
 
 static const struct value expectation_values[] = {
     EXPECTATION(no_failures),

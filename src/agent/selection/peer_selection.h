@@ -18,7 +18,7 @@ struct peer_selection {
     struct tag_selector {
         struct span key, pattern;
         struct expression *expression; /* owned */
-    } * tags;                          /* owned */
+    } *tags;                           /* owned */
 };
 
 /* Borrows from `arguments`. Returns false with the reason in `error`. Call peer_selection_fini in

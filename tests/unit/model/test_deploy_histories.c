@@ -100,7 +100,7 @@ struct search {
         struct state state;
         uint32_t parent;
         const char *step;
-    } * nodes; /* in the order of their discovery, so a reported history is a shortest one */
+    } *nodes; /* in the order of their discovery, so a reported history is a shortest one */
     uint32_t count, current;
     uint32_t *table; /* open addressing; an index into `nodes` plus 1 */
     size_t protected_states, catch_ups;

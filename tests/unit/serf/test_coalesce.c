@@ -3,7 +3,7 @@
 
 #include "serf_node.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
 
 /* Returns a node that coalesces events until one second of quiet, or for at most three seconds. */
 static struct serf_node *coalescing_node(uint32_t last)

@@ -140,7 +140,7 @@ TEST(min_queue_depth_makes_the_limit_grow_with_the_cluster)
 
 /* --- defaults --- */
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
 
 TEST(profile_defaults_match_memberlist)
 {

@@ -172,7 +172,7 @@ static void leave(struct serf *serf, uint64_t now)
 
 TEST(no_call_moves_the_clock_backward)
 {
-    void (*const calls[])(struct serf * serf, uint64_t now) = {
+    void (*const calls[])(struct serf *serf, uint64_t now) = {
         packet,  packet_failed, stream,      outgoing_stream, resolved,
         join,    retry_join,    force_leave, set_tags,        user_event,
         query,   respond,       keys,        serf_advance,    serf_record_clock,

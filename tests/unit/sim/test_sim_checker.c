@@ -6,7 +6,7 @@
 
 enum { MEMBERS = 5 };
 
-#define SECONDS(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define SECONDS(n) ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 static const struct bounds bounds = {.spread = SECONDS(1),
                                      .repair = SECONDS(5),

@@ -6,7 +6,7 @@
 #include "serf.h"
 #include "swim_internal.h"
 
-#define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define S(n) ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 /* Returns a node that knows m2 to m`last`, with probes and periodic push/pull disabled. */
 static struct swim_node *node_without_probes(uint32_t last, bool gossips)

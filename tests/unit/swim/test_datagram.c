@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define S(n) ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 /* Returns a node that sends only gossip, in datagrams of at most `bytes`. */
 static struct swim_node *with_datagrams_of(uint32_t bytes)

@@ -5,8 +5,8 @@
 #include "validate.h"
 #include "swim_internal.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
-#define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
+#define S(n)  ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 TEST(suspect_or_dead_message_about_self_is_refuted_with_a_higher_incarnation)
 {

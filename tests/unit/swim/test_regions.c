@@ -3,7 +3,7 @@
 
 #include "swim_node.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
 
 /* Acks the next `count` probes, each after `round_trip`. */
 static void answer_probes(struct swim_node *node, int count, uint64_t round_trip)

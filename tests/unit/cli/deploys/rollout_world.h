@@ -12,7 +12,7 @@
 #include "rollout.h"
 #include "turn_record.h"
 
-#define SECONDS(count)    ((uint64_t)(count)*NANOSECONDS_PER_S)
+#define SECONDS(count)    ((uint64_t)(count) * NANOSECONDS_PER_S)
 #define LATENCY_MAX_NS    (300 * NANOSECONDS_PER_MS)
 #define GOSSIP_LAG_MAX_NS SECONDS(2)
 #define DETECTION_NS      SECONDS(6)

@@ -5,7 +5,7 @@
 #include "event_cutoff.h"
 #include "time_units.h"
 
-#define SECONDS(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define SECONDS(n) ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 enum { WALL_CLOCK = 1800000000, OWN = 50, OTHER = 60 };
 

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
 
 static uint32_t slot_of(const struct serf_node *node, uint32_t member)
 {

@@ -4,7 +4,7 @@
 
 #include "serf_node.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
 
 static void start_query(struct serf_node *node, const struct serf_query_parameters *parameters)
 {

@@ -6,8 +6,8 @@
 #include "swim_node.h"
 #include "swim_internal.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
-#define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
+#define S(n)  ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 /* Last address bytes: where m2 is, and where alive messages put it. */
 enum { CURRENT = 2, CLAIMED = 102, THIRD = 103 };

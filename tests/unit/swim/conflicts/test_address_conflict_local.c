@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
 
 /* Delivers an alive message that puts `name` at 10.0.0.`last_byte`. */
 static void receive_alive_at(struct swim_node *node, const char *name, uint8_t last_byte,

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#define SECONDS(count) ((uint64_t)(count)*NANOSECONDS_PER_S)
+#define SECONDS(count) ((uint64_t)(count) * NANOSECONDS_PER_S)
 
 enum { REPORTER = 2 }; /* a peer that never fails */
 

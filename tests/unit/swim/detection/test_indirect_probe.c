@@ -4,7 +4,7 @@
 
 #include "swim_node.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
 
 enum { REQUESTER = 3, TARGET = 4, SEQUENCE = 77 };
 

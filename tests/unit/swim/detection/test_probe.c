@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
-#define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
+#define S(n)  ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 static uint32_t number_of(const char *name)
 {

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#define MS(count) ((uint64_t)(count)*NANOSECONDS_PER_MS)
+#define MS(count) ((uint64_t)(count) * NANOSECONDS_PER_MS)
 
 static struct swim_node *node;
 

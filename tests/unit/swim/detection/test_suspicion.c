@@ -4,7 +4,7 @@
 
 #include "swim_node.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
 
 /* Returns a node to which m3 has reported m2 as suspect. The node itself does not probe. */
 static struct swim_node *with_a_suspect(void)

@@ -5,8 +5,8 @@
 #include "swim_node.h"
 #include "swim_internal.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
-#define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
+#define S(n)  ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 /* Returns the nanoseconds from the first suspect message until the member is declared dead. */
 static uint64_t suspicion_duration(uint32_t last, uint32_t reporters, bool same)

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define S(n) ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 /* Returns a node with `peers` peers that neither probes nor gossips, so that every message that it
  * sends is a direct one. */

@@ -4,8 +4,8 @@
 #include "swim_node.h"
 #include "swim_internal.h"
 
-#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
-#define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define MS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
+#define S(n)  ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 TEST(push_pull_interval_grows_with_the_cluster)
 {

@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define S(n) ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 /* --- remote member lists --- */
 

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+#define S(n) ((uint64_t)(n) * NANOSECONDS_PER_S)
 
 /* Returns a node that opens no streams unprompted. */
 static struct swim_node *quiet_node(uint32_t streams)
