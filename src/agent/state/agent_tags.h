@@ -31,6 +31,7 @@ struct agent_tags {
     bool has_short_form;
     bool is_shortened; /* that form is in effect, because a member may not accept the full one */
     struct state_file *file; /* NULL without tags_file */
+    struct loop_timer retry; /* publishes a change for which memory has run out */
     struct agent_log *log;
     const struct agent_config *settings;
     /* These are created later than the tags. The owner sets them before the loop runs. */

@@ -4,6 +4,7 @@
 #include "job_tags.h"
 #include "utf8.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 /* Of the reason for maintenance, this much is sent to other members if there is space. */
@@ -57,8 +58,10 @@ bool tag_form_add_held(struct tag_form *form, const struct text_map *held, enum 
 /* `map` belongs to the form. Returns false if the tag does not fit. */
 static bool offer(struct tag_form *form, struct text_map *map, struct span key, struct span value)
 {
+    errno = 0; /* a buffer fails in the same way at its limit and without memory */
     if (text_map_set(map, key, value) && tag_form_size(form) <= form->limit)
         return true;
+    form->lacks_memory |= errno == ENOMEM;
     text_map_remove(map, key);
     return false;
 }
@@ -94,8 +97,8 @@ static bool offer_release_tag(struct tag_form *form, const char *prefix, const c
                               const char *value)
 {
     BUFFER(key, META_SIZE_MAX);
-    return buffer_printf(&key, "%s%s", prefix, service) &&
-           offer(form, &form->tags, buffer_span(&key), span_text(value));
+    form->lacks_memory |= !buffer_printf(&key, "%s%s", prefix, service);
+    return !key.failed && offer(form, &form->tags, buffer_span(&key), span_text(value));
 }
 
 /* How much the tag of a stamp says. Each form includes the previous one. */
@@ -167,7 +170,7 @@ bool tag_form_fill(struct tag_form *form, const struct tag_sources *sources)
     offer_releases(form, sources->versions);
     offer_held(form, sources, HELD_BY_DEPLOY);
     offer_mark_versions(form, sources->versions);
-    return true;
+    return !form->lacks_memory;
 }
 
 void tag_form_fini(struct tag_form *form)

@@ -20,6 +20,7 @@ struct tag_form {
     struct text_map tags;
     struct text_map held; /* each hides the entry of `tags` with the same key */
     struct text_map jobs_left_out;
+    bool lacks_memory; /* a tag was left out although it may fit */
 };
 
 /* Everything that competes for the space. */
