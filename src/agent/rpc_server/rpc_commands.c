@@ -15,7 +15,7 @@
 /* --- asynchronous commands --- */
 
 /* Blocks the connection's later requests until this one completes. If memory runs out, responds
- * with an error and returns NULL. */
+ * with an error, closes the connection because the client may expect a body, and returns NULL. */
 static struct rpc_pending *begin_waiting(struct rpc_session *session,
                                          const struct rpc_request *request)
 {
@@ -23,6 +23,7 @@ static struct rpc_pending *begin_waiting(struct rpc_session *session,
     struct rpc_pending *pending = calloc(1, sizeof *pending);
     if (!pending) {
         rpc_respond_error(session, request, "out of memory");
+        session->closing = true;
         return NULL;
     }
     *pending =
@@ -41,7 +42,7 @@ void rpc_pending_free(struct rpc_pending *pending)
 
 /* Responds if the client is still connected. Later requests resume from the event loop, because the
  * session may be in use further up the stack. */
-static void end_waiting(struct rpc_pending *pending, struct span error, struct span body)
+static void end_waiting(struct rpc_pending *pending, struct span error, bool has_body)
 {
     struct rpc_session *session = pending->session;
     uint64_t seq = pending->seq;
@@ -49,7 +50,10 @@ static void end_waiting(struct rpc_pending *pending, struct span error, struct s
     if (!session)
         return;
     session->pending = NULL;
-    rpc_session_respond(session, seq, error, body);
+    if (has_body)
+        rpc_session_respond_with_body(session, seq, error);
+    else
+        rpc_session_respond(session, seq, error, SPAN_EMPTY);
     loop_defer(&session->resume);
 }
 
@@ -61,7 +65,7 @@ static void command_done(void *context, bool ok, uint32_t count, struct span err
     if (!ok && pending->failed)
         agent_log_printf(pending->server->config.log, LOG_LEVEL_WARN, "%s: %.*s", pending->failed,
                          SPAN_PRINT(error));
-    end_waiting(pending, ok ? SPAN_EMPTY : error, SPAN_EMPTY);
+    end_waiting(pending, ok ? SPAN_EMPTY : error, false);
 }
 
 /* --- keys --- */
@@ -100,7 +104,7 @@ static void keys_done(void *context, const struct key_report *report, struct spa
     struct rpc_pending *pending = context;
     struct rpc_server *server = pending->server;
     append_report(server, report, pending->list);
-    end_waiting(pending, error, buffer_span(&server->body));
+    end_waiting(pending, error, true);
 }
 
 static void log_initiation(struct rpc_server *server, enum key_operation operation)
@@ -126,8 +130,7 @@ static void refuse_key(struct rpc_session *session, const struct rpc_request *re
     static const struct key_report none;
     struct rpc_server *server = session->server;
     append_report(server, &none, false);
-    rpc_session_respond(session, request->header.seq, span_text(reason),
-                        buffer_span(&server->body));
+    rpc_session_respond_with_body(session, request->header.seq, span_text(reason));
 }
 
 static void run_keys(struct rpc_session *session, const struct rpc_request *request)
@@ -246,7 +249,7 @@ static void tracked_event_done(void *context, bool ok, uint32_t count, struct sp
     if (!ok)
         agent_log_printf(server->config.log, LOG_LEVEL_WARN,
                          "agent: failed to send user event: %.*s", SPAN_PRINT(error));
-    end_waiting(pending, complete ? error : span_text("out of memory"), buffer_span(&server->body));
+    end_waiting(pending, complete ? error : span_text("out of memory"), true);
 }
 
 static void run_tracked_event(struct rpc_session *session, const struct rpc_request *request)
@@ -274,7 +277,7 @@ static void join_done(void *context, bool ok, uint32_t count, struct span error)
     join_log_end(server->config.log, count, error);
     buffer_reset(&server->body);
     msgpack_write_structure(&server->body, &rpc_join_response_structure, MSGPACK_RPC, &response);
-    end_waiting(pending, count > 0 || ok ? SPAN_EMPTY : error, buffer_span(&server->body));
+    end_waiting(pending, count > 0 || ok ? SPAN_EMPTY : error, true);
 }
 
 static void run_join(struct rpc_session *session, const struct rpc_request *request)
@@ -296,7 +299,7 @@ static void run_join(struct rpc_session *session, const struct rpc_request *requ
     msgpack_write_structure(body, &rpc_join_response_structure, MSGPACK_RPC, &none);
     if (count == 0 || walker.left > 0) {
         const char *error = count == 0 ? "" : "more than 1024 addresses in one join";
-        rpc_session_respond(session, request->header.seq, span_text(error), buffer_span(body));
+        rpc_session_respond_with_body(session, request->header.seq, span_text(error));
         return;
     }
     join_log_begin(session->server->config.log, addresses, count, request->join.replay);
@@ -336,7 +339,7 @@ static void leave_done(void *context, bool ok, uint32_t count, struct span error
     } else if (left) {
         rpc_server_left(server);
     }
-    end_waiting(pending, ok ? SPAN_EMPTY : error, SPAN_EMPTY);
+    end_waiting(pending, ok ? SPAN_EMPTY : error, false);
     if (server->leaving_session && server->leaving_session == session &&
         connection_unsent(session->connection) == 0) {
         server->leaving_session = NULL;
@@ -405,7 +408,7 @@ static void lease_done(void *context, bool ok, uint32_t result, struct span erro
     const struct rpc_lease_response response = {ok ? (uint8_t)result : LEASE_DENIED};
     buffer_reset(body);
     msgpack_write_structure(body, &rpc_lease_response_structure, MSGPACK_RPC, &response);
-    end_waiting(pending, error, buffer_span(body));
+    end_waiting(pending, error, true);
 }
 
 static void run_lease(struct rpc_session *session, const struct rpc_request *request)
@@ -431,7 +434,7 @@ static void run_stats(struct rpc_session *session, const struct rpc_request *req
     struct rpc_server *server = session->server;
     buffer_reset(&server->body);
     server->config.stats(server->config.context, &server->body);
-    rpc_session_respond(session, request->header.seq, SPAN_EMPTY, buffer_span(&server->body));
+    rpc_session_respond_with_body(session, request->header.seq, SPAN_EMPTY);
 }
 
 static void run_report(struct rpc_session *session, const struct rpc_request *request)
@@ -448,10 +451,8 @@ static void run_report(struct rpc_session *session, const struct rpc_request *re
     const struct rpc_report_response response = {buffer_span(report)};
     buffer_reset(&server->body);
     msgpack_write_structure(&server->body, &rpc_report_response_structure, MSGPACK_RPC, &response);
-    if (report->failed || server->body.failed)
-        rpc_respond_error(session, request, "out of memory");
-    else
-        rpc_session_respond(session, request->header.seq, SPAN_EMPTY, buffer_span(&server->body));
+    server->body.failed |= report->failed;
+    rpc_session_respond_with_body(session, request->header.seq, SPAN_EMPTY);
 }
 
 static void run_handshake(struct rpc_session *session, const struct rpc_request *request)

@@ -186,5 +186,6 @@ void rpc_run_get_coordinate(struct rpc_session *session, const struct rpc_reques
     response.coord = buffer_span(&server->items);
     msgpack_write_structure(&server->body, &rpc_coordinate_response_structure, MSGPACK_RPC,
                             &response);
-    rpc_session_respond(session, request->header.seq, SPAN_EMPTY, buffer_span(&server->body));
+    server->body.failed |= server->items.failed;
+    rpc_session_respond_with_body(session, request->header.seq, SPAN_EMPTY);
 }

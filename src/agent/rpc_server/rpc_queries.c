@@ -153,8 +153,8 @@ void rpc_send_answer(struct rpc_server *server, const struct effect *event)
     msgpack_write_structure(body, &rpc_query_record_structure, MSGPACK_RPC, &record);
     /* The final record is never dropped, because the client waits for it. */
     bool taken = done ? !own->session->closing : rpc_session_takes_record(own->session, type);
-    if (taken && !body->failed)
-        rpc_session_respond(own->session, own->seq, SPAN_EMPTY, buffer_span(body));
+    if (taken)
+        rpc_session_respond_with_body(own->session, own->seq, SPAN_EMPTY);
     if (done) {
         own->session->last_active = loop_now();
         forget_own_query(own);

@@ -92,6 +92,15 @@ void rpc_session_respond(struct rpc_session *session, uint64_t seq, struct span 
     rpc_session_end_response(session);
 }
 
+void rpc_session_respond_with_body(struct rpc_session *session, uint64_t seq, struct span error)
+{
+    struct rpc_server *server = session->server;
+    rpc_session_begin_response(session, seq, error);
+    buffer_append_span(&server->output, buffer_span(&server->body));
+    server->output.failed |= server->body.failed;
+    rpc_session_end_response(session);
+}
+
 /* --- records --- */
 
 static void log_drop(struct rpc_session *session, const char *what)

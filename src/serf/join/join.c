@@ -282,8 +282,8 @@ static void start_entry(struct serf *serf, struct join *join, uint32_t entry, st
     bool valid = join_address_read(text, serf->config.swim.bind_port, &address, &reason);
     join->entries[entry].join = join;
     join->entries[entry].text = span_copy_text(text);
-    if (!valid) {
-        fail_entry(serf, &join->entries[entry], buffer_text(&reason));
+    if (!valid || !join->entries[entry].text) {
+        fail_entry(serf, &join->entries[entry], valid ? "out of memory" : buffer_text(&reason));
         return;
     }
     snprintf(host, sizeof host, "%.*s", SPAN_PRINT(address.name));

@@ -4,6 +4,7 @@
 
 #include "swim_node.h"
 #include "serf.h"
+#include "serf_internal.h"
 #include "serf_message.h"
 #include "snapshot.h"
 
@@ -165,6 +166,10 @@ static void join_and_retry(struct life *life)
     struct endpoint from = peer();
     struct span addresses[] = {span_text("10.0.0.9"), span_text("name"), span_text("a:b:c")};
     serf_join(life->serf, life->now, addresses, 3, false);
+    /* The rejoin logs the text of the address that it has reached. */
+    for (const struct join *join = life->serf->joins.first; join; join = join->next)
+        for (uint32_t i = 0; i < join->contact_count; i++)
+            assert_non_null(join->entries[join->contacts[i].entry].text);
     drain(life);
     if (life->request)
         serf_resolved(life->serf, life->now, life->request, &from, 1, NULL);
