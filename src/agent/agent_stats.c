@@ -190,6 +190,7 @@ void agent_local_health(void *context, struct local_health *health)
     struct agent *agent = context;
     *health = (struct local_health){
         .address = agent->address_check.doubt,
+        .socket_problem = rpc_server_socket_problem(agent->rpc),
         .keyring_source_problem = keyring_source_watch_problem(&agent->keyring_source),
         .unsaved = unsaved_files(agent),
         .services = agent_local_services(agent),

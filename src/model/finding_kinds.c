@@ -163,6 +163,8 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "keys from `serf keys -list` to that file or its Secret, before any member restarts. If "
         "a tool manages the Secret, change it at its source.",
         .properties = FINDING_NEEDS_DESCRIPTORS},
+    [FINDING_SOCKET_MISSING] = {.name = "socket-missing", .fix =
+        "Free disk space. The agent then creates the socket, and needs no restart."},
 };
 /* clang-format on */
 

@@ -10,9 +10,6 @@
 #include "descriptor_limit.h"
 #include "plural.h"
 #include "sockets.h"
-#include "unix_socket.h"
-
-enum { BACKLOG = 4096 };
 
 struct listener {
     int descriptor;
@@ -162,7 +159,7 @@ static bool open_tcp(struct listener *listener, const struct endpoint *address,
     listener->descriptor = bound_socket_open(SOCK_STREAM, address, &family, error);
     if (listener->descriptor < 0)
         return false;
-    if (listen(listener->descriptor, BACKLOG) == 0)
+    if (listen(listener->descriptor, LISTENER_BACKLOG) == 0)
         return true;
     listen_error_text(error, "tcp", address, "listen", errno);
     return false;
@@ -181,11 +178,26 @@ struct listener *listener_new(struct loop *loop, const struct endpoint *address,
 struct listener *listener_new_unix(struct loop *loop, const char *path,
                                    const struct listener_callbacks *callbacks, struct buffer *error)
 {
+    struct unix_socket_file file;
+    int descriptor = unix_socket_listen(path, LISTENER_BACKLOG, &file, error);
+    return descriptor < 0 ? NULL : listener_adopt_unix(loop, descriptor, &file, callbacks, error);
+}
+
+struct listener *listener_adopt_unix(struct loop *loop, int descriptor,
+                                     struct unix_socket_file *file,
+                                     const struct listener_callbacks *callbacks,
+                                     struct buffer *error)
+{
     struct listener *listener = allocate(loop, callbacks, error);
-    if (!listener)
+    if (!listener) {
+        close(descriptor);
+        unix_socket_remove(file);
         return NULL;
-    listener->descriptor = unix_socket_listen(path, BACKLOG, &listener->file, error);
-    if (listener->descriptor >= 0 && attach(listener, error))
+    }
+    listener->descriptor = descriptor;
+    listener->file = *file;
+    *file = (struct unix_socket_file){0};
+    if (attach(listener, error))
         return listener;
     listener_free(listener);
     return NULL;

@@ -4,10 +4,12 @@
 
 #include "connection.h"
 #include "time_units.h"
+#include "unix_socket.h"
 
 struct listener;
 
 enum {
+    LISTENER_BACKLOG = 4096,
     LISTENER_BATCH = 32, /* connections accepted in one loop turn */
     ACCEPT_REPORTS = 10, /* failures reported per ACCEPT_REPORT_WINDOW_NS */
 };
@@ -37,6 +39,12 @@ struct listener *listener_new(struct loop *loop, const struct endpoint *address,
 struct listener *listener_new_unix(struct loop *loop, const char *path,
                                    const struct listener_callbacks *callbacks,
                                    struct buffer *error);
+/* The same for a socket from unix_socket_listen. Takes over `descriptor` and clears `file`, even if
+ * it fails. */
+struct listener *listener_adopt_unix(struct loop *loop, int descriptor,
+                                     struct unix_socket_file *file,
+                                     const struct listener_callbacks *callbacks,
+                                     struct buffer *error);
 /* Stops listening. Accepted connections stay open. It may be called from a callback, and NULL is
  * ignored. */
 void listener_free(struct listener *listener);

@@ -91,6 +91,8 @@ const char *unix_peer_text(int descriptor, char *text)
 
 static void refuse(struct buffer *error, const char *path, const char *step, int error_number)
 {
+    if (is_lack_of_space(error_number))
+        error->code = ERROR_NO_SPACE;
     buffer_printf(error, "listen unix %s: %s: %s", path, step, system_error_text(error_number));
 }
 

@@ -22,8 +22,8 @@ struct unix_socket_file {
 /* Returns a listening, non-blocking socket whose file has mode 0600. A stale socket file at `path`
  * is replaced. A live socket, or any other kind of file, is an error. On failure, returns -1 and
  * appends a message with the fix to `error`, such as "listen unix /run/serf.sock: bind: address
- * already in use: process 4711 listens there; ...". May block for up to a second if another process
- * is doing the same. */
+ * already in use: process 4711 listens there; ...". On a full disk, its code is ERROR_NO_SPACE.
+ * May block for up to a second if another process is doing the same. */
 int unix_socket_listen(const char *path, int backlog, struct unix_socket_file *file,
                        struct buffer *error);
 

@@ -86,3 +86,8 @@ bool rpc_address_parse(struct rpc_address *address, const char *text, struct buf
     free(copy);
     return good;
 }
+
+const char *rpc_fallback_socket(const char *path)
+{
+    return strcmp(path, "/var/lib/serf/rpc.sock") == 0 ? AGENT_RUNTIME_DIRECTORY "/rpc.sock" : NULL;
+}

@@ -20,6 +20,8 @@ enum {
 #define RPC_ADDRESS_NONE    "none"
 #define RPC_ADDRESS_UNIX    "unix:"
 
+#define AGENT_RUNTIME_DIRECTORY "/run/cserf" /* serf.service has systemd create it */
+
 enum rpc_address_kind { RPC_OVER_TCP, RPC_OVER_UNIX, RPC_NOWHERE };
 
 struct rpc_address {
@@ -33,5 +35,10 @@ struct rpc_address {
  * "unix:/run/serf.sock" or "none". On failure, returns false with a message such as "address foo:
  * missing port in address" in `error`. `kind` is set even then. */
 bool rpc_address_parse(struct rpc_address *address, const char *text, struct buffer *error);
+
+/* Returns where an agent listens while its disk has no space for the socket at `path`, or NULL. Only
+ * the socket of `serf setup` has such a fallback, because it takes a directory in memory to which no
+ * other user can write. */
+const char *rpc_fallback_socket(const char *path);
 
 #endif

@@ -127,6 +127,20 @@ static int dial_tcp(const struct rpc_address *address, uint64_t deadline,
                          error);
 }
 
+/* Fails like unix_socket_connect, and with the errno of `path` if nothing is at the fallback. */
+static int connect_with_fallback(const char *path)
+{
+    const char *fallback = rpc_fallback_socket(path);
+    int descriptor = unix_socket_connect(path, SOCK_STREAM);
+    int reason = errno;
+    if (descriptor >= 0 || !fallback || (reason != ENOENT && reason != ECONNREFUSED))
+        return descriptor;
+    descriptor = unix_socket_connect(fallback, SOCK_STREAM);
+    if (descriptor < 0 && errno == ENOENT)
+        errno = reason;
+    return descriptor;
+}
+
 /* If the agent is slow to accept, its backlog fills up and connect fails with EAGAIN. No event
  * signals that the backlog has space again, so the connect is retried at an interval. */
 static int dial_unix(const char *path, uint64_t deadline, struct rpc_open_failure *failure,
@@ -135,8 +149,7 @@ static int dial_unix(const char *path, uint64_t deadline, struct rpc_open_failur
     uint64_t end = rpc_step_deadline(RPC_CONNECT_TIMEOUT_NS, deadline);
     int descriptor;
     failure->local = true;
-    while ((descriptor = unix_socket_connect(path, SOCK_STREAM)) < 0 && errno == EAGAIN &&
-           loop_now() < end)
+    while ((descriptor = connect_with_fallback(path)) < 0 && errno == EAGAIN && loop_now() < end)
         poll(NULL, 0, DIAL_RETRY_MS);
     if (descriptor >= 0)
         return descriptor;

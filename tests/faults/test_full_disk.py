@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, timeout_after, wait_until
+from agents import OURS, run, timeout_after, wait_until
 from localcluster import kernel
 
 DISK_BYTES = 64 * 1024
@@ -296,3 +296,23 @@ def test_an_agent_starts_without_space_for_its_snapshot_and_the_copy_of_its_keys
     disk.free_space()
     wait_until(lambda: agent.run("status", "-check").returncode == 0, "both are saved", timeout_after(30))
     assert json.loads(keys.read_text()) == KEYS and f"alive: peer {peer.address}\n" in snapshot.read_text()
+
+
+@pytest.mark.slow
+def test_an_agent_starts_without_space_for_its_socket_and_creates_it_later(cluster, disk):
+    address = f"-rpc-addr=unix:{disk.directory}/rpc.sock"
+    peer = cluster.agent(OURS, "peer")
+    disk.use_up_inodes()
+    agent = cluster.prepare(OURS, "full", address, join=[peer])
+    agent.spawn()
+    wait_until(lambda: '"socket-missing"' in peer.run("status", "-all", "-format=json").stdout, "a peer shows the finding")
+    disk.free_space()
+    wait_until(lambda: run(OURS, "status", address, "-check").returncode == 0, "the socket works, and the finding is gone")
+    assert (disk.directory / "rpc.sock").stat().st_mode & 0o777 == 0o600
+
+    disk.use_up_inodes()
+    for path, reason in (("rpc.sock", "address already in use"), ("gone/rpc.sock", "no such file or directory")):
+        other = cluster.prepare(OURS, "other", f"-rpc-addr=unix:{disk.directory}/{path}")
+        other.spawn()
+        assert other.wait_exit() == 1 and other.log_lines(reason)
+    assert agent.interrupt() == 0 and not (disk.directory / "rpc.sock").exists()

@@ -22,6 +22,7 @@ struct local_health {
     struct local_services services;
     /* Borrowed: why a member that starts from keyring_source could not join, or NULL. */
     const char *keyring_source_problem;
+    const char *socket_problem;  /* borrowed: why the RPC socket does not exist, or NULL */
     size_t blocked_handler_runs; /* runs that are queued behind a stuck event handler */
     bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
     bool joined_at_start;        /* see struct census_input */

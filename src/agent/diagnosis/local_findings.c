@@ -63,6 +63,15 @@ static void find_stale_keyring_source(const char *reason, struct findings *findi
     finding_set_reason(finding, span_text(reason));
 }
 
+static void find_missing_socket(const char *reason, struct findings *findings)
+{
+    if (!reason)
+        return;
+    struct finding *finding = findings_add(findings, FINDING_SOCKET_MISSING, true, 0, NO_MEMBERS,
+                                           "The RPC socket could not be created: %s", reason);
+    finding_set_reason(finding, span_text(reason));
+}
+
 void find_local_problems(const struct diagnose_input *input, struct findings *findings)
 {
     const struct local_health *local = &input->local;
@@ -73,6 +82,7 @@ void find_local_problems(const struct diagnose_input *input, struct findings *fi
     size_t blocked = local->blocked_handler_runs;
     find_unsaved_files(&local->unsaved, findings);
     find_stale_keyring_source(local->keyring_source_problem, findings);
+    find_missing_socket(local->socket_problem, findings);
     if (blocked > 0)
         findings_add(findings, FINDING_HANDLER_HANGS, true, 0, NO_MEMBERS,
                      "An event handler hangs, and holds up %zu %s", blocked,

@@ -1,4 +1,5 @@
 rpc_server_sources = files(
+  'delayed_socket.c',
   'member_record.c',
   'members_filter.c',
   'rpc_commands.c',

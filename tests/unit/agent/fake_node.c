@@ -371,6 +371,12 @@ enum event_interest rpc_server_interest(const struct rpc_server *server,
     return INTEREST_NONE;
 }
 
+const char *rpc_server_socket_problem(const struct rpc_server *server)
+{
+    (void)server;
+    return NULL;
+}
+
 struct text_map rpc_server_refused_tags(const struct rpc_server *server)
 {
     (void)server;
