@@ -165,6 +165,14 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         .properties = FINDING_NEEDS_DESCRIPTORS},
     [FINDING_SOCKET_MISSING] = {.name = "socket-missing", .fix =
         "Free disk space. The agent then creates the socket, and needs no restart."},
+    [FINDING_PROXY_UNSAVED] = {.name = "proxy-unsaved", .fix =
+        "Free disk space there, or make the disk writable. The proxy still follows the cluster, but "
+        "after a reboot it would start with an old list.",
+        .subject_key = "service"},
+    [FINDING_PROXY_STALE] = {.name = "proxy-stale", .fix =
+        "Repair the disk there. Until then, the proxy follows neither drains nor new instances, so "
+        "do not deploy.",
+        .subject_key = "service"},
 };
 /* clang-format on */
 

@@ -39,13 +39,23 @@ void proxy_report_add_server(struct proxy_report *report, const struct endpoint 
     add_server(report, (struct proxy_server){.address = *address, .is_pending = is_pending});
 }
 
+static void copy_readable_end(char *out, size_t size, struct span text)
+{
+    BUFFER(readable, ESCAPED_BYTE_SIZE_MAX * size);
+    buffer_append_readable(&readable, utf8_suffix(text, size));
+    text = utf8_suffix(buffer_span(&readable), size - 1);
+    snprintf(out, size, "%.*s", SPAN_PRINT(text));
+}
+
+void proxy_report_set_unsaved(struct proxy_report *report, struct span reason)
+{
+    copy_readable_end(report->unsaved_reason, sizeof report->unsaved_reason, reason);
+}
+
 void proxy_report_add_certificate(struct proxy_report *report, struct span file, int64_t ends)
 {
     struct proxy_certificate next = {.ends = ends};
-    BUFFER(readable, ESCAPED_BYTE_SIZE_MAX * sizeof next.file);
-    buffer_append_readable(&readable, utf8_suffix(file, sizeof next.file));
-    file = utf8_suffix(buffer_span(&readable), sizeof next.file - 1);
-    snprintf(next.file, sizeof next.file, "%.*s", SPAN_PRINT(file));
+    copy_readable_end(next.file, sizeof next.file, file);
     for (size_t i = 0; i < report->certificate_count; i++) {
         const struct proxy_certificate other = report->certificates[i];
         if (next.ends < other.ends) {
@@ -61,6 +71,10 @@ void proxy_report_write(const struct proxy_report *report, struct buffer *out)
 {
     if (report->is_empty)
         buffer_append_text(out, "empty\n");
+    if (report->is_stale)
+        buffer_append_text(out, "stale\n");
+    if (*report->unsaved_reason)
+        buffer_printf(out, "unsaved %s\n", report->unsaved_reason);
     for (size_t i = 0; i < report->server_count; i++)
         buffer_printf(out, "%s %s\n", report->servers[i].is_pending ? "pending" : "down",
                       ENDPOINT_TEXT(&report->servers[i].address));
@@ -87,6 +101,9 @@ void proxy_report_update(struct proxy_report *report, struct span text, uint64_t
         struct span kind = take_field(&line, " ");
         struct proxy_server server = {0};
         report->is_empty |= span_equal_text(kind, "empty");
+        report->is_stale |= span_equal_text(kind, "stale");
+        if (span_equal_text(kind, "unsaved"))
+            proxy_report_set_unsaved(report, line);
         if (span_equal_text(kind, "certificate"))
             read_certificate(report, line);
         if (!address_numeric(line, 0, &server.address) || server.address.port == 0)

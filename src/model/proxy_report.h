@@ -1,5 +1,5 @@
 /* What a proxy of `serf setup` knows that its health does not express: the servers to which it cannot
- * connect, and the certificates that are near or past their end.
+ * connect, the certificates that are near or past their end, and the faults of its disk.
  *
  * The proxy's check prints the report, and the agent reads it from the check's output. That needs no
  * setting, so it also works for a proxy that an earlier release has set up. Other lines are ignored.
@@ -7,8 +7,10 @@
  *     down 10.0.0.2:8000
  *     pending 10.0.0.3:8000
  *     certificate 1798761600 /etc/ssl/private/web.pem
+ *     unsaved write /var/lib/serf-proxy/web.cfg: no space left on device
  *
- * The line "empty" says that it has no servers, apart from any backups. */
+ * The line "empty" says that it has no servers, apart from any backups, and "stale" that an update
+ * of its servers is waiting for a stalled disk. */
 #ifndef MODEL_PROXY_REPORT_H
 #define MODEL_PROXY_REPORT_H
 
@@ -22,7 +24,12 @@
  * the failure detector has taken the instance out of discovery, which is a different problem. */
 #define PROXY_SERVER_GRACE_NS (15 * NANOSECONDS_PER_S)
 
-enum { PROXY_SERVERS_MAX = 32, PROXY_CERTIFICATES_MAX = 4, PROXY_FILE_NAME_SIZE = 128 };
+enum {
+    PROXY_SERVERS_MAX = 32,
+    PROXY_CERTIFICATES_MAX = 4,
+    PROXY_FILE_NAME_SIZE = 128,
+    PROXY_REASON_SIZE = 160,
+};
 
 struct proxy_server {
     struct endpoint address;
@@ -46,6 +53,9 @@ struct proxy_report {
     bool is_empty;
     bool is_confirmed_empty; /* these two are set like those of a server */
     uint64_t empty_since;
+    bool is_stale;
+    /* Why its configuration is only in memory, or empty. It is safe to print. */
+    char unsaved_reason[PROXY_REASON_SIZE];
 };
 
 /* Returns true in a certificate's last 14 days, or the last quarter of a shorter life, and afterward.
@@ -61,6 +71,8 @@ static inline bool certificate_has_expired(const struct proxy_certificate *certi
 void proxy_report_add_server(struct proxy_report *report, const struct endpoint *address,
                              bool is_pending);
 void proxy_report_add_certificate(struct proxy_report *report, struct span file, int64_t ends);
+
+void proxy_report_set_unsaved(struct proxy_report *report, struct span reason);
 
 void proxy_report_write(const struct proxy_report *report, struct buffer *out);
 

@@ -140,6 +140,26 @@ static void find_expired_certificates(const struct diagnose_input *input,
     }
 }
 
+static void find_faulty_disk(const struct diagnose_input *input, const struct check_status *check,
+                             struct findings *findings)
+{
+    const struct finding_members self = {&input->node_name, 1, 1};
+    const char *reason = check->proxy->unsaved_reason;
+    if (check->proxy->is_stale) {
+        struct finding *finding =
+            findings_add(findings, FINDING_PROXY_STALE, true, 0, self,
+                         "%s on %.*s has a stale list of servers, because its disk does not answer",
+                         check->service, SPAN_PRINT(input->node_name));
+        finding_set_subject(finding, span_text(check->service));
+    } else if (*reason) {
+        struct finding *finding =
+            findings_add(findings, FINDING_PROXY_UNSAVED, true, 0, self,
+                         "%s on %.*s cannot save its list of servers to disk: %s", check->service,
+                         SPAN_PRINT(input->node_name), reason);
+        finding_set_subject(finding, span_text(check->service));
+    }
+}
+
 void find_proxy_problems(const struct diagnose_input *input, struct findings *findings)
 {
     for (size_t i = 0; i < input->local.services.check_count; i++) {
@@ -152,6 +172,7 @@ void find_proxy_problems(const struct diagnose_input *input, struct findings *fi
             find_failing_proxy(input, check, findings);
         } else {
             find_blocked_instances(input, check, findings);
+            find_faulty_disk(input, check, findings);
             find_empty_proxy(input, check, findings);
             find_expired_certificates(input, check, findings);
         }

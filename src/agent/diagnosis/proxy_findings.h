@@ -4,8 +4,8 @@
 
 #include "diagnose_input.h"
 
-/* Adds "proxy-failing", "proxy-blocked", "proxy-empty" and "certificate-expired". A proxy that is
- * starting or in maintenance has none. */
+/* Adds the kinds that begin with "proxy-", and "certificate-expired". A proxy that is starting
+ * or in maintenance has none. */
 void find_proxy_problems(const struct diagnose_input *input, struct findings *findings);
 
 #endif

@@ -65,7 +65,8 @@ static const char help[] =
     "                            minute. It is empty unless the update "
     "failed.\n" CLIENT_OPTIONS_HELP;
 
-#define RESYNC_INTERVAL_NS NANOSECONDS_PER_MINUTE
+#define RESYNC_INTERVAL_NS     NANOSECONDS_PER_MINUTE
+#define DISK_RETRY_INTERVAL_NS (5 * NANOSECONDS_PER_S)
 /* No event says that a list has become usable, or that a starting instance has failed its check. */
 #define RECHECK_INTERVAL_NS NANOSECONDS_PER_S
 /* -interval limits the updates of the file. A change that has not affected the file must not delay
@@ -348,7 +349,9 @@ static uint64_t end_of_pause(const struct rendering *rendering, uint64_t now)
 static bool wait_for_change(struct rendering *rendering, struct buffer *error)
 {
     uint64_t now = loop_now(), pause = end_of_pause(rendering, now);
-    uint64_t latest = now + RESYNC_INTERVAL_NS > pause ? now + RESYNC_INTERVAL_NS : pause;
+    uint64_t refresh =
+        rendered_file_is_unsaved(&rendering->file) ? DISK_RETRY_INTERVAL_NS : RESYNC_INTERVAL_NS;
+    uint64_t latest = now + refresh > pause ? now + refresh : pause;
     if (rendering->kept_for != MEMBER_LIST_USABLE || rendering->awaits_start)
         pause = latest = now + RECHECK_INTERVAL_NS;
     buffer_reset(error);
@@ -413,6 +416,8 @@ static int render_template(const struct render_options *options)
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!options->once)
         sigaction(SIGHUP, &reload, NULL);
+    rendering.file.fallback =
+        disk_fallback_make(getenv(DISK_FALLBACK_VARIABLE), options->file.path);
     buffer_init(&rendering.file.printed, RENDERED_SIZE_MAX);
     bool loaded = load_template(&rendering, &error);
     rendered_file_exit_on_signal(!options->once);

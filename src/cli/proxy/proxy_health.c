@@ -1,14 +1,15 @@
 /* `serf setup check-proxy`, the health check of the service NAME-proxy.
  *
- * It fails only if the proxy itself is broken. A server that HAProxy cannot reach, or an expired
- * certificate, must not take the proxy out of discovery, so those go into the report that the check
- * prints for the agent (proxy_report.h). */
+ * It fails only if the proxy itself is broken. A server that HAProxy cannot reach, an expired
+ * certificate or a faulty disk must not take the proxy out of discovery, so those go into the report
+ * that the check prints for the agent (proxy_report.h). */
 #include "proxy_health.h"
 
 #include "array.h"
 #include "files.h"
 #include "listener_lookup.h"
 #include "loop.h"
+#include "proxy_configuration.h"
 #include "proxy_paths.h"
 #include "running_haproxy.h"
 #include "server_probes.h"
@@ -69,7 +70,7 @@ bool proxy_check_listening(const char *name, const struct endpoint *listen, stru
 static bool may_be_reloading(const char *name)
 {
     struct stat file;
-    return stat(PROXY_CONFIG_FILE(name), &file) == 0 &&
+    return stat(PROXY_CURRENT_CONFIGURATION(name), &file) == 0 &&
            llabs(time(NULL) - file.st_mtime) <= RELOAD_GRACE_S;
 }
 
@@ -132,23 +133,58 @@ static bool inspect_certificates(const char *name, struct proxy_report *report,
     return true;
 }
 
-bool proxy_inspect(const char *name, uint64_t probe_timeout, struct proxy_report *report,
-                   struct buffer *error)
+static void inspect_disk(const char *name, struct proxy_report *report)
+{
+    const struct disk_fallback fallback = proxy_fallback(name);
+    BUFFER(reason, CLI_ERROR_SIZE_MAX);
+    report->is_stale = disk_fallback_wait(&fallback) == DISK_STALLED;
+    if (report->is_stale || !disk_fallback_is_in_use(&fallback, PROXY_CONFIG_FILE(name)))
+        return;
+    disk_fallback_explain(&fallback, &reason);
+    proxy_report_set_unsaved(report, buffer_span(&reason));
+}
+
+static bool check_worker(const char *name, struct buffer *error)
 {
     struct haproxy_worker worker;
-    *report = (struct proxy_report){0};
-    /* After an upgrade from 0.9.0, it takes an update and a reload until there is a socket. */
-    if (!haproxy_can_be_asked(name) ||
-        (access(PROXY_STATS_SOCKET(name), F_OK) != 0 && may_be_reloading(name)))
-        return true;
     if (!haproxy_find_worker(name, &worker, error))
         return false;
     if (!worker.is_current && !may_be_reloading(name))
         return buffer_refuse(
             error, "HAProxy has not loaded the current configuration; see journalctl -u %s",
             PROXY_UNIT(name));
+    return true;
+}
+
+/* After an upgrade from 0.9.0, it takes an update and a reload until there is a socket. */
+static bool awaits_stats_socket(const char *name)
+{
+    return !haproxy_can_be_asked(name) ||
+           (access(PROXY_STATS_SOCKET(name), F_OK) != 0 && may_be_reloading(name));
+}
+
+bool proxy_inspect(const char *name, uint64_t probe_timeout, struct proxy_report *report,
+                   struct buffer *error)
+{
+    *report = (struct proxy_report){0};
+    inspect_disk(name, report);
+    if (!report->is_stale) { /* these read the configuration, which could block too */
+        if (awaits_stats_socket(name))
+            return true;
+        if (!check_worker(name, error))
+            return false;
+    }
     return inspect_servers(name, probe_timeout, report, error) &&
            inspect_certificates(name, report, error);
+}
+
+/* While the renderer waits for the disk, its status grows old, or has yet to be written. */
+static bool is_only_waiting_for_disk(const char *name)
+{
+    const struct disk_fallback fallback = proxy_fallback(name);
+    struct stat status;
+    bool has_failed = stat(RENDER_STATUS_FILE(name), &status) == 0 && status.st_size > 0;
+    return !has_failed && disk_fallback_wait(&fallback) != DISK_IDLE;
 }
 
 /* A broken HAProxy also makes the renderer fail, so it is reported first. */
@@ -157,7 +193,8 @@ bool proxy_check(const struct setup_options *options, struct buffer *error)
     const char *name = options->name;
     struct proxy_report report;
     BUFFER(text, CLI_ERROR_SIZE_MAX);
-    bool is_rendering = proxy_check_rendering(name, loop_now() + BOOT_GRACE_NS, &text);
+    bool is_rendering = is_only_waiting_for_disk(name) ||
+                        proxy_check_rendering(name, loop_now() + BOOT_GRACE_NS, &text);
     if (!proxy_check_listening(name, &options->proxy.listen, error) ||
         !proxy_inspect(name, HAPROXY_CONNECT_TIMEOUT_MS * NANOSECONDS_PER_MS, &report, error))
         return false;

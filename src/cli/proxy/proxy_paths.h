@@ -11,13 +11,18 @@
 #define PROXY_OPTIONS_FILE(name)      FORMATTED(CONFIG_DIRECTORY "/proxy-%s.conf", name)
 #define PROXY_OWN_TEMPLATE_FILE(name) FORMATTED(CONFIG_DIRECTORY "/proxy-%s.tmpl", name)
 
-#define PROXY_CONFIG_FILE(name) FORMATTED("/var/lib/serf-proxy/%s.cfg", name)
-#define PROXY_RELOAD_MARK(name) FORMATTED("/var/lib/serf-proxy/.%s.cfg.serf-run", name)
-#define PROXY_PROBES_FILE(name) FORMATTED(STATE_DIRECTORY "/proxy-%s.probes", name)
+#define PROXY_CONFIG_FILE(name)            FORMATTED("/var/lib/serf-proxy/%s.cfg", name)
+#define PROXY_RELOAD_MARK(name)            FORMATTED("/var/lib/serf-proxy/.%s.cfg.serf-run", name)
+#define PROXY_PROBES_FILE(directory, name) FORMATTED("%s/proxy-%s.probes", directory, name)
+
+/* These stand in for the first two while the disk cannot be written (disk_fallback.h). */
+#define PROXY_CONFIG_COPY(name)      FORMATTED("/run/serf-proxy-render/%s.cfg", name)
+#define PROXY_RELOAD_MARK_COPY(name) FORMATTED("/run/serf-proxy-render/.%s.cfg.serf-run", name)
 
 /* systemd removes these when their units stop. */
 #define PROXY_DIRECTORY(name)      FORMATTED("/run/serf-proxy/%s", name)
 #define PROXY_STATS_SOCKET(name)   FORMATTED("/run/serf-proxy/%s/stats.sock", name)
+#define RENDER_DIRECTORY(name)     FORMATTED("/run/serf-proxy-render/%s", name)
 #define RENDER_STATUS_FILE(name)   FORMATTED("/run/serf-proxy-render/%s/status", name)
 #define RENDER_TEMPLATE_FILE(name) FORMATTED("/run/serf-proxy-render/%s/template", name)
 

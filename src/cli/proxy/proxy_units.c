@@ -7,6 +7,7 @@
 #include "files.h"
 #include "loop.h"
 #include "member_template.h"
+#include "proxy_configuration.h"
 #include "proxy_paths.h"
 #include "proxy_template.h"
 #include "rendered_file.h"
@@ -40,16 +41,19 @@ static bool seed_configuration(const char *name, struct span template, struct bu
 {
     struct rendered_file file = {.path = PROXY_CONFIG_FILE(name),
                                  .check = "haproxy -c -f \"$1\"",
-                                 .checksum = PROXY_CHECKSUM_KEYWORD};
+                                 .checksum = PROXY_CHECKSUM_KEYWORD,
+                                 .fallback = proxy_fallback(name)};
     BUFFER(old, RENDERED_SIZE_MAX);
     BUFFER(contents, RENDERED_SIZE_MAX);
+    if (disk_fallback_discard_old_copy(&file.fallback, file.path))
+        rendered_file_mark_run_due(&file);
     bool exists = rendered_file_read(&file, &old);
     if (!member_template_render_empty(template, &contents, error))
         return false;
     if (lists_instances(buffer_span(&old)) || span_equal(buffer_span(&old), buffer_span(&contents)))
         return true;
-    if (exists && !file_write(PROXY_RELOAD_MARK(name), SPAN_EMPTY, 0600, error))
-        return false;
+    if (exists)
+        rendered_file_mark_run_due(&file);
     rendered_file_update(&file, buffer_span(&contents), IGNORED_ERROR);
     return true;
 }
@@ -100,6 +104,8 @@ bool proxy_reload(const struct setup_options *options, struct buffer *error)
                              PROXY_UNIT(name));
     haproxy_find_worker(name, &old, IGNORED_ERROR);
     for (uint64_t began = loop_now(); loop_now() - began < RELOAD_TIMEOUT_NS;) {
+        if (!proxy_configuration_offer(name, master, error))
+            return false;
         if (kill(master, SIGUSR2) != 0)
             return buffer_refuse(error, "cannot signal HAProxy: %s", strerror(errno));
         if (!haproxy_can_be_asked(name))

@@ -5,6 +5,7 @@
 #include "haproxy_answers.h"
 #include "loop.h"
 #include "member_template.h"
+#include "proxy_configuration.h"
 #include "proxy_paths.h"
 #include "unix_socket.h"
 
@@ -51,7 +52,7 @@ bool haproxy_ask(const char *name, const char *command, struct buffer *answer, s
 static bool configuration_contains(const char *name, const char *text)
 {
     BUFFER(contents, RENDERED_SIZE_MAX);
-    return file_read(PROXY_CONFIG_FILE(name), &contents, IGNORED_ERROR) &&
+    return file_read(PROXY_CURRENT_CONFIGURATION(name), &contents, IGNORED_ERROR) &&
            span_contains(buffer_span(&contents), text);
 }
 

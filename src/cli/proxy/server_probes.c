@@ -4,6 +4,7 @@
 #include "files.h"
 #include "loop.h"
 #include "proxy_paths.h"
+#include "rpc_address.h"
 #include "socket_address.h"
 
 #include <errno.h>
@@ -54,10 +55,10 @@ static bool finish_connecting(int connection, uint64_t deadline)
 }
 
 /* Root must not follow a link that the agent's user may have put there, and so probes every server. */
-static bool owns_state_directory(void)
+static bool owns_directory(const char *path)
 {
     struct stat directory;
-    return stat(STATE_DIRECTORY, &directory) == 0 && directory.st_uid == geteuid();
+    return stat(path, &directory) == 0 && directory.st_uid == geteuid();
 }
 
 void server_probes_run(const char *name, struct haproxy_server *servers, size_t count,
@@ -67,9 +68,12 @@ void server_probes_run(const char *name, struct haproxy_server *servers, size_t 
     BUFFER(up, PROBES_FILE_SIZE_MAX);
     struct probe probes[PROBES_MAX];
     size_t probe_count = 0;
-    bool remembers = owns_state_directory();
+    /* A write to a stalled disk would make the check time out. Only a user's own unit needs the disk. */
+    const char *directory =
+        is_directory(AGENT_RUNTIME_DIRECTORY) ? AGENT_RUNTIME_DIRECTORY : STATE_DIRECTORY;
+    bool remembers = owns_directory(directory);
     if (remembers)
-        file_read(PROXY_PROBES_FILE(name), &known, IGNORED_ERROR);
+        file_read(PROXY_PROBES_FILE(directory, name), &known, IGNORED_ERROR);
     for (size_t i = 0; i < count; i++) {
         struct haproxy_server *server = &servers[i];
         if (server->state != SERVER_UNCHECKED)
@@ -89,5 +93,5 @@ void server_probes_run(const char *name, struct haproxy_server *servers, size_t 
     }
     /* If this fails, the next run only probes more than it has to. */
     if (remembers && !span_equal(buffer_span(&known), buffer_span(&up)))
-        file_write(PROXY_PROBES_FILE(name), buffer_span(&up), 0600, IGNORED_ERROR);
+        file_write(PROXY_PROBES_FILE(directory, name), buffer_span(&up), 0600, IGNORED_ERROR);
 }

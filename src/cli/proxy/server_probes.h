@@ -2,8 +2,8 @@
  *
  * A proxy for TCP has no checks, because a database logs a connection that sends nothing, and MySQL
  * even blocks its source after a hundred. A server is therefore probed only until it has accepted one
- * connection, and again after HAProxy has counted a failure. A file in the agent's directory remembers
- * the count at each server's last successful probe. */
+ * connection, and again after HAProxy has counted a failure. A file in the agent's runtime directory
+ * remembers the count at each server's last successful probe. */
 #ifndef CLI_SERVER_PROBES_H
 #define CLI_SERVER_PROBES_H
 

@@ -8,11 +8,13 @@
 #include "haproxy_answers.h"
 #include "loop.h"
 #include "member_template.h"
+#include "proxy_configuration.h"
 #include "proxy_health.h"
 #include "proxy_paths.h"
 #include "proxy_ports.h"
 #include "proxy_template.h"
 #include "readable_text.h"
+#include "rpc_address.h"
 #include "running_haproxy.h"
 #include "service_instance.h"
 #include "sockets.h"
@@ -24,8 +26,10 @@
 
 #define SERVICE_NAME(name) FORMATTED("%s-proxy", name)
 #define REMOVE_STATE(name)                                                                         \
-    FORMATTED("rm -f %s %s %s", PROXY_CONFIG_FILE(name), PROXY_RELOAD_MARK(name),                  \
-              PROXY_PROBES_FILE(name))
+    FORMATTED("rm -f %s %s %s %s %s %s", PROXY_CONFIG_FILE(name), PROXY_RELOAD_MARK(name),         \
+              PROXY_CONFIG_COPY(name), PROXY_RELOAD_MARK_COPY(name),                               \
+              PROXY_PROBES_FILE(STATE_DIRECTORY, name),                                            \
+              PROXY_PROBES_FILE(AGENT_RUNTIME_DIRECTORY, name))
 
 #define LISTEN_TEXT(listen)                                                                        \
     ((listen)->address_size ? ENDPOINT_TEXT(listen) : FORMATTED(":%u", (listen)->port))
@@ -173,7 +177,7 @@ static bool needs_restart(const struct proxy_spec *spec, struct span template)
     BUFFER(configuration, RENDERED_SIZE_MAX);
     if (!runs_with(spec->service, FORMATTED("=%s", LISTEN_TEXT(&spec->listen))))
         return true;
-    return file_read(PROXY_CONFIG_FILE(spec->service), &configuration, IGNORED_ERROR) &&
+    return file_read(PROXY_CURRENT_CONFIGURATION(spec->service), &configuration, IGNORED_ERROR) &&
            template_needs_restart(template, buffer_span(&configuration));
 }
 
@@ -310,6 +314,13 @@ static void report_proxy(struct setup *setup, const struct proxy_report *report)
             report_blocked_server(setup, &report->servers[i].address);
     for (size_t i = 0; i < report->certificate_count; i++)
         report_certificate(setup, &report->certificates[i]);
+    if (report->is_stale)
+        buffer_append_text(
+            &setup->report,
+            "Warning: its list of servers is stale, because the disk does not answer.\n");
+    if (*report->unsaved_reason)
+        buffer_printf(&setup->report, "Warning: its configuration is only in memory: %s.\n",
+                      report->unsaved_reason);
 }
 
 /* --- the subcommand --- */

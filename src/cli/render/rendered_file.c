@@ -18,6 +18,8 @@
 
 enum { PATH_SIZE_MAX = 8192, FILE_MODE = 0644, PERMISSIONS = 07777 };
 
+#define MARKER_ENDING ".serf-run"
+
 /* The temporary copy for -check, or ""; global for the signal handler. */
 static char candidate_path[PATH_SIZE_MAX];
 static bool signal_is_success;
@@ -49,9 +51,11 @@ static bool run_shell(const struct rendered_file *file, const char *option, cons
     const struct process_group_options options = {
         .command = command, .argument = path, .output = STDERR_FILENO};
     struct shell_command shell = {.option = option, .timeout = file->command_timeout};
+    disk_fallback_end_wait(&file->fallback, false);
     if (!shell_command_start(&shell, &options))
         return buffer_refuse(error, "fork: %s", strerror(errno));
     shell_command_wait(&shell, UINT64_MAX);
+    disk_fallback_begin_wait(&file->fallback);
     if (shell.timed_out)
         return buffer_refuse(error, "'%s' was killed after %s (-command-timeout)", command,
                              DURATION_TEXT(shell.timeout));
@@ -83,17 +87,39 @@ static mode_t mode_for(const struct rendered_file *file)
     return FILE_MODE & ~mask;
 }
 
-static bool check(const struct rendered_file *file, struct span contents, struct buffer *error)
+bool rendered_file_is_unsaved(const struct rendered_file *file)
+{
+    return disk_fallback_is_in_use(&file->fallback, file->path);
+}
+
+static const char *current_path(const struct rendered_file *file)
+{
+    return rendered_file_is_unsaved(file) ? file->fallback.copy : file->path;
+}
+
+static bool write_candidate(const struct rendered_file *file, const char *beside,
+                            struct span contents, struct buffer *error)
 {
     BUFFER(name, PATH_SIZE_MAX - 1);
-    append_hidden(&name, file->path, ".serf-check-XXXXXX");
+    remove_candidate();
+    append_hidden(&name, beside, ".serf-check-XXXXXX");
     snprintf(candidate_path, PATH_SIZE_MAX, "%s", buffer_text(&name));
     int descriptor = mkostemp(candidate_path, O_CLOEXEC);
-    bool good = descriptor >= 0 && file_fill(descriptor, file->path, contents, mode_for(file));
+    bool good = descriptor >= 0 && file_fill(descriptor, beside, contents, mode_for(file));
     if (!good)
         buffer_printf(error, "write %s, which -check needs: %s", candidate_path, strerror(errno));
     if (descriptor >= 0)
         close(descriptor);
+    return good;
+}
+
+static bool check(const struct rendered_file *file, struct span contents, struct buffer *error)
+{
+    bool has_fallback = disk_fallback_is_on(&file->fallback);
+    bool good =
+        write_candidate(file, current_path(file), contents, has_fallback ? IGNORED_ERROR : error);
+    if (!good && has_fallback)
+        good = write_candidate(file, file->fallback.copy, contents, error);
     if (good && !run_shell(file, "-check", file->check, candidate_path, error))
         good =
             buffer_introduce(error, 0, "the new contents were refused, and the old file stays: ");
@@ -142,6 +168,8 @@ static bool apply_mode(const struct rendered_file *file, struct buffer *error)
 
 static bool replace(struct rendered_file *file, struct span contents, struct buffer *error)
 {
+    if (disk_fallback_is_on(&file->fallback))
+        return disk_fallback_write(&file->fallback, file->path, contents, mode_for(file), error);
     bool good = is_standard_output(file->path)
                     ? descriptor_write(STDOUT_FILENO, contents) ||
                           buffer_refuse(error, "write %s: %s", file->path, strerror(errno))
@@ -159,7 +187,8 @@ static bool has_contents(const struct rendered_file *file, struct span contents)
     BUFFER(old, contents.size + 1);
     if (is_device(file->path))
         return span_equal(buffer_span(&file->printed), contents);
-    return file_read(file->path, &old, IGNORED_ERROR) && span_equal(buffer_span(&old), contents);
+    return file_read(current_path(file), &old, IGNORED_ERROR) &&
+           span_equal(buffer_span(&old), contents);
 }
 
 /* --- -checksum --- */
@@ -180,7 +209,10 @@ static size_t checksum_line_size(const struct rendered_file *file)
 
 bool rendered_file_read(const struct rendered_file *file, struct buffer *contents)
 {
-    if (is_device(file->path) || !file_read(file->path, contents, IGNORED_ERROR))
+    disk_fallback_begin_wait(&file->fallback);
+    bool is_read = !is_device(file->path) && file_read(current_path(file), contents, IGNORED_ERROR);
+    disk_fallback_end_wait(&file->fallback, false);
+    if (!is_read)
         return false;
     if (!file->checksum || contents->size < checksum_line_size(file))
         return true;
@@ -193,30 +225,61 @@ bool rendered_file_read(const struct rendered_file *file, struct buffer *content
 
 /* --- retrying -run --- */
 
+static bool create_marker(const char *beside)
+{
+    BUFFER(marker, PATH_SIZE_MAX);
+    append_hidden(&marker, beside, MARKER_ENDING);
+    int descriptor = open(buffer_text(&marker), O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (descriptor >= 0)
+        close(descriptor);
+    return descriptor >= 0;
+}
+
+static bool may_have_marker(const char *beside)
+{
+    BUFFER(marker, PATH_SIZE_MAX);
+    append_hidden(&marker, beside, MARKER_ENDING);
+    return !file_is_absent(buffer_text(&marker));
+}
+
+static void remove_marker(const char *beside)
+{
+    BUFFER(marker, PATH_SIZE_MAX);
+    append_hidden(&marker, beside, MARKER_ENDING);
+    unlink(buffer_text(&marker));
+}
+
+void rendered_file_mark_run_due(const struct rendered_file *file)
+{
+    if (!create_marker(file->path) && disk_fallback_is_on(&file->fallback))
+        create_marker(file->fallback.copy);
+}
+
 /* Records whether -run is due, also in the marker file. If that cannot be created, only this
  * process will retry. */
 static void set_run_due(struct rendered_file *file, bool due)
 {
-    BUFFER(marker, PATH_SIZE_MAX);
     if (!file->run)
         return;
     file->run_due = due;
-    append_hidden(&marker, file->path, ".serf-run");
-    if (!due) {
-        unlink(buffer_text(&marker));
-    } else if (!is_device(file->path)) {
-        int descriptor = open(buffer_text(&marker), O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-        if (descriptor >= 0)
-            close(descriptor);
+    if (is_device(file->path))
+        return;
+    if (due) {
+        rendered_file_mark_run_due(file);
+        return;
     }
+    if (disk_fallback_is_on(&file->fallback))
+        remove_marker(file->fallback.copy);
+    remove_marker(file->path);
+    file->marker_is_stuck = may_have_marker(file->path);
 }
 
 static bool is_run_due(const struct rendered_file *file)
 {
-    BUFFER(marker, PATH_SIZE_MAX);
-    append_hidden(&marker, file->path, ".serf-run");
-    return file->run_due ||
-           (file->run && !is_device(file->path) && !file_is_absent(buffer_text(&marker)));
+    if (file->run_due || !file->run || file->marker_is_stuck || is_device(file->path))
+        return file->run_due;
+    return may_have_marker(file->path) ||
+           (disk_fallback_is_on(&file->fallback) && may_have_marker(file->fallback.copy));
 }
 
 /* The mark comes first, because the process may die right after the write. A write in place can fail
@@ -225,7 +288,7 @@ static bool replace_and_mark(struct rendered_file *file, struct span contents, s
 {
     BUFFER(old, RENDERED_SIZE_MAX);
     bool was_due = is_run_due(file);
-    bool has_old = !is_device(file->path) && file_read(file->path, &old, IGNORED_ERROR);
+    bool has_old = !is_device(file->path) && file_read(current_path(file), &old, IGNORED_ERROR);
     set_run_due(file, true);
     if (replace(file, contents, error))
         return true;
@@ -234,6 +297,15 @@ static bool replace_and_mark(struct rendered_file *file, struct span contents, s
     if (is_unchanged && !was_due)
         set_run_due(file, false);
     return false;
+}
+
+/* Repeats what the disk has refused. The contents stay the same, so that needs no -run. */
+static void retry_disk(struct rendered_file *file, struct span contents)
+{
+    if (rendered_file_is_unsaved(file))
+        replace(file, contents, IGNORED_ERROR);
+    if (file->marker_is_stuck && !file->run_due)
+        set_run_due(file, false);
 }
 
 static enum rendered_result update(struct rendered_file *file, struct span contents,
@@ -246,8 +318,10 @@ static enum rendered_result update(struct rendered_file *file, struct span conte
             return RENDERED_FAILED;
         if (!replace_and_mark(file, contents, error))
             return RENDERED_FAILED;
-    } else if (!is_run_due(file)) {
-        return RENDERED_SAME;
+    } else {
+        retry_disk(file, contents);
+        if (!is_run_due(file))
+            return RENDERED_SAME;
     }
     if (file->run && !run_shell(file, "-run", file->run, file->path, error)) {
         buffer_introduce(error, 0, "%s is written, but -run failed: ", file->path);
@@ -257,15 +331,23 @@ static enum rendered_result update(struct rendered_file *file, struct span conte
     return RENDERED_REPLACED;
 }
 
-enum rendered_result rendered_file_update(struct rendered_file *file, struct span contents,
-                                          struct buffer *error)
+static enum rendered_result update_with_checksum(struct rendered_file *file, struct span contents,
+                                                 struct buffer *error)
 {
-    if (!file->checksum)
-        return update(file, contents, error);
     BUFFER(whole, contents.size + checksum_line_size(file) + 1); /* printf needs a NUL */
     append_with_checksum(file, contents, &whole);
     if (!whole.failed)
         return update(file, buffer_span(&whole), error);
     buffer_append_text(error, "out of memory");
     return RENDERED_FAILED;
+}
+
+enum rendered_result rendered_file_update(struct rendered_file *file, struct span contents,
+                                          struct buffer *error)
+{
+    disk_fallback_begin_wait(&file->fallback);
+    enum rendered_result result = file->checksum ? update_with_checksum(file, contents, error)
+                                                 : update(file, contents, error);
+    disk_fallback_end_wait(&file->fallback, true);
+    return result;
 }

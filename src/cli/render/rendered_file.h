@@ -6,6 +6,7 @@
 #define CLI_RENDERED_FILE_H
 
 #include "buffer.h"
+#include "disk_fallback.h"
 
 #include <sys/types.h>
 
@@ -18,7 +19,9 @@ struct rendered_file {
     bool in_place;           /* keep the inode instead of renaming a new file over it */
     bool has_mode;           /* -mode: the file gets exactly `mode`, even if it exists */
     mode_t mode;
-    bool run_due; /* `run` has not succeeded since the last change */
+    bool run_due;                  /* `run` has not succeeded since the last change */
+    bool marker_is_stuck;          /* `run` has succeeded, but its marker could not be removed */
+    struct disk_fallback fallback; /* only a proxy has it turned on */
     /* The last contents written to a pipe or device, which cannot be read back. The caller
      * initializes and frees this buffer. */
     struct buffer printed;
@@ -35,6 +38,12 @@ enum rendered_result { RENDERED_SAME, RENDERED_REPLACED, RENDERED_FAILED };
  * next to the file records that it is due. */
 enum rendered_result rendered_file_update(struct rendered_file *file, struct span contents,
                                           struct buffer *error);
+
+/* Creates that marker, so that the next update with a `run` command executes it. */
+void rendered_file_mark_run_due(const struct rendered_file *file);
+
+/* Returns true while the contents are only in memory. Each update then tries the disk again. */
+bool rendered_file_is_unsaved(const struct rendered_file *file);
 
 /* Returns true if the path is a pipe, a terminal or standard output, and not a regular file. */
 bool rendered_file_is_device(const struct rendered_file *file);

@@ -121,3 +121,12 @@ TEST(a_failing_proxy_gives_its_reason_unless_it_is_starting_or_in_maintenance)
     proxy.state = INSTANCE_MAINTENANCE;
     expect("", 20, "");
 }
+
+TEST(a_healthy_proxy_reports_its_disk)
+{
+    start(STATUS_ALIVE, HEALTHY);
+    expect("unsaved write \x1b: no space", 0,
+           "!web-proxy on lb cannot save its list of servers to disk: write \\x1b: no space");
+    expect("stale", 0,
+           "!web-proxy on lb has a stale list of servers, because its disk does not answer");
+}

@@ -161,3 +161,99 @@ TEST_F(existing_file_keeps_its_mode_under_any_umask, set_up, tear_down)
     assert_int_equal(mode_after_update(077, "private", "a"), 0600);
     assert_int_equal(mode_after_update(0, "private", "b"), 0600);
 }
+
+/* --- the fallback of a proxy --- */
+
+static char disk[128], memory[128], disk_file[160], load[256];
+
+/* Each call stands for a new process. Its -run appends what HAProxy would load to `loaded`. */
+static struct rendered_file proxy_file(void)
+{
+    snprintf(disk, sizeof disk, "%s/disk", test_directory);
+    snprintf(memory, sizeof memory, "%s/web", test_directory);
+    snprintf(disk_file, sizeof disk_file, "%s/web.cfg", disk);
+    snprintf(load, sizeof load, "cd %s; (cat web.cfg || cat \"$1\") >>loaded 2>/dev/null",
+             test_directory);
+    mkdir(disk, 0700);
+    mkdir(memory, 0700);
+    return (struct rendered_file){.path = disk_file,
+                                  .check = "grep -qv bad \"$1\"",
+                                  .run = load,
+                                  .fallback = disk_fallback_make(memory, disk_file)};
+}
+
+static void expect_update(const char *contents, enum rendered_result result, bool is_unsaved)
+{
+    struct rendered_file file = proxy_file();
+    assert_int_equal(rendered_file_update(&file, span_text(contents), &error), result);
+    assert_int_equal(rendered_file_is_unsaved(&file), is_unsaved);
+    assert_int_equal(disk_fallback_wait(&file.fallback), DISK_IDLE);
+}
+
+TEST_F(memory_is_used_only_while_the_disk_fails, set_up, tear_down)
+{
+    BUFFER(text, 512);
+    const struct rendered_file file = proxy_file();
+    expect_update("a", RENDERED_REPLACED, false);
+    failing_path = disk;
+    expect_update("bad", RENDERED_FAILED, false);
+    expect_update("b", RENDERED_REPLACED, true);
+    expect_update("b", RENDERED_SAME, true);
+    expect_update("a", RENDERED_REPLACED, false); /* the disk still has this */
+    expect_update("c", RENDERED_REPLACED, true);
+    assert_true(rendered_file_read(&file, &text));
+    assert_string_equal(buffer_text(&text), "c");
+    disk_fallback_explain(&file.fallback, &text);
+    assert_contains(buffer_text(&text), "disk/web.cfg: no space left on device");
+    failing_path = NULL;
+    expect_update("c", RENDERED_SAME, false);
+    assert_file("disk/web.cfg", "c");
+    assert_file("loaded", "abac");
+}
+
+TEST_F(without_a_file_on_the_disk_a_failed_write_is_an_error, set_up, tear_down)
+{
+    failing_path = disk;
+    expect_update("a", RENDERED_FAILED, false);
+    assert_contains(buffer_text(&error), "no space left on device");
+}
+
+TEST_F(a_marker_that_cannot_be_removed_causes_only_one_reload, set_up, tear_down)
+{
+    char marker[192];
+    struct rendered_file file = proxy_file();
+    write_test_file("disk/web.cfg", "a");
+    snprintf(marker, sizeof marker, "%s/.web.cfg.serf-run", disk);
+    assert_int_equal(mkdir(marker, 0700), 0);
+    assert_int_equal(rendered_file_update(&file, span_text("a"), &error), RENDERED_REPLACED);
+    assert_int_equal(rendered_file_update(&file, span_text("a"), &error), RENDERED_SAME);
+}
+
+static void make_old(const char *path)
+{
+    assert_int_equal(utimensat(AT_FDCWD, path, (struct timespec[]){{1, 0}, {1, 0}}, 0), 0);
+}
+
+TEST_F(only_a_copy_that_is_older_than_the_file_is_discarded, set_up, tear_down)
+{
+    const struct rendered_file file = proxy_file();
+    write_test_file("disk/web.cfg", "a");
+    write_test_file("web.cfg", "b");
+    assert_false(disk_fallback_discard_old_copy(&file.fallback, file.path));
+    make_old(file.fallback.copy);
+    assert_true(disk_fallback_discard_old_copy(&file.fallback, file.path));
+    assert_false(rendered_file_is_unsaved(&file));
+}
+
+TEST_F(a_command_counts_as_a_wait_for_the_disk_only_after_a_stall, set_up, tear_down)
+{
+    char is_waiting[192];
+    struct rendered_file file = proxy_file();
+    snprintf(is_waiting, sizeof is_waiting, "test -e %s/waiting", memory);
+    file.run = is_waiting;
+    assert_int_equal(rendered_file_update(&file, span_text("a"), &error), RENDERED_FAILED);
+    make_old(write_test_file("web/waiting", ""));
+    assert_int_equal(disk_fallback_wait(&file.fallback), DISK_STALLED);
+    assert_int_equal(rendered_file_update(&file, span_text("b"), &error), RENDERED_REPLACED);
+    assert_int_equal(disk_fallback_wait(&file.fallback), DISK_IDLE);
+}
