@@ -365,7 +365,7 @@ def test_the_documented_rule_reports_only_a_long_maintenance(tmp_path, maintenan
     check_alerts(tmp_path, on_all_pods("serf_maintenance", maintenance), expected, minute=300, during="5h", rules=rules)
 
 
-@pytest.mark.parametrize("kind", ["proxy-failing", "proxy-blocked", "proxy-empty", "certificate-expired"])
+@pytest.mark.parametrize("kind", ["proxy-failing", "proxy-blocked", "proxy-empty", "proxy-stale", "certificate-expired"])
 def test_a_problem_of_a_proxy_raises_one_alert_at_once(tmp_path, kind):
     inputs = [series("serf_findings", 1, PODS[0], FAMILIES[0], kind=kind)]
     for minute in (2, 25):

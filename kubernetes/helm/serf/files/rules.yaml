@@ -130,7 +130,7 @@ groups:
         expr: >-
           max by (namespace, job, kind) (serf_findings{kind!~"maintenance|versions-mixed",
           kind!~"cut-off|failed|failed-together|flapping|queue-long|label-differs|plaintext-accepted|file-unsaved",
-          kind!~"proxy-failing|proxy-blocked|proxy-empty|certificate-expired|stale-keyring-source",
+          kind!~"proxy-failing|proxy-blocked|proxy-empty|proxy-stale|certificate-expired|stale-keyring-source",
           kind!~"service-down|job-failing|events-missed|events-dropped|handler-interrupted"}) > 0
           unless on (namespace, job, kind) (count_over_time((
           max by (namespace, job, kind) (serf_findings{kind=~"check-failing|service-failing"}) > 0)[1h:1m]) < 60
@@ -173,7 +173,7 @@ groups:
           summary: An instance of {{ $labels.service }} in {{ $labels.namespace }}/{{ $labels.job }} has missed a deploy.
           description: Run `serf deploy -catch-up {{ $labels.service }}`. `serf status` names the instance.
       - alert: SerfProxyFailing
-        expr: max by (namespace, job, kind) (serf_findings{kind=~"proxy-failing|proxy-blocked|proxy-empty|certificate-expired"}) > 0
+        expr: max by (namespace, job, kind) (serf_findings{kind=~"proxy-failing|proxy-blocked|proxy-empty|proxy-stale|certificate-expired"}) > 0
         for: 30s
         labels:
           severity: critical
