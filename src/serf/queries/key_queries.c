@@ -83,8 +83,9 @@ void key_query_change(struct serf *serf, struct open_query *query, enum key_oper
         save_then_respond(serf, query);
 }
 
-/* Encodes a response with the first `count` keys, and a note if there are more. */
-static void write_keys(const struct serf *serf, size_t count, struct buffer *payload)
+/* Encodes a response with the first `count` keys, and a note if there are more. Returns false if
+ * memory runs out. */
+static bool write_keys(const struct serf *serf, size_t count, struct buffer *payload)
 {
     assert(count <= keyring_count(serf->config.swim.keyring));
     const struct keyring *keyring = serf->config.swim.keyring;
@@ -98,6 +99,7 @@ static void write_keys(const struct serf *serf, size_t count, struct buffer *pay
         buffer_reset(&encoded);
         base64_encode(keyring_key(keyring, i), &encoded);
         msgpack_write_raw(&keys, buffer_span(&encoded));
+        keys.failed |= encoded.failed;
     }
     if (total > 0)
         base64_encode(keyring_key(keyring, 0), &primary);
@@ -109,6 +111,7 @@ static void write_keys(const struct serf *serf, size_t count, struct buffer *pay
                                     .keys = buffer_span(&keys),
                                     .primary_key = buffer_span(&primary)};
     write_key_response(payload, &response);
+    return !keys.failed && !primary.failed && !message.failed && !payload->failed;
 }
 
 void key_query_list(struct serf *serf, struct open_query *query)
@@ -124,10 +127,12 @@ void key_query_list(struct serf *serf, struct open_query *query)
     BUFFER(message, 65536);
     size_t count = keyring_count(serf->config.swim.keyring);
     for (;; count--) {
-        write_keys(serf, count, &payload);
-        bool fits = query_response_encode(serf, query, 0, buffer_span(&payload), &message) &&
-                    message.size <= serf->config.query_response_size_limit;
-        if (fits || count == 0)
+        if (!write_keys(serf, count, &payload) ||
+            !query_response_encode(serf, query, 0, buffer_span(&payload), &message)) {
+            respond(serf, query, false, "out of memory");
+            return;
+        }
+        if (message.size <= serf->config.query_response_size_limit || count == 0)
             break;
     }
     if (count < keyring_count(serf->config.swim.keyring))
