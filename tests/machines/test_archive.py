@@ -160,7 +160,7 @@ def test_the_archive_replaces_an_installation_under_usr_local(machine):
             -exec sed -i -E 's,/usr/(bin/serf|share/cserf),/usr/local/\\1,g' {{}} +""")
     repeat_setup("/usr/local/bin/serf")
 
-    machine.must(re.search(r"`(sudo rm .*?)`", passage("upgrading.md", "From 0.10.0 or earlier"))[1])
+    machine.must(re.search(r"`(sudo rm .*?)`", passage("older-releases.md", "From 0.10.0 or earlier"))[1])
     Site([machine]).type(machine, steps("try-restart"))
     repeat_setup("serf")
     machine.power_off()

@@ -53,12 +53,12 @@ def test_copied_recipes_survive_the_upgrade_and_can_be_replaced_and_restored(tmp
 
         for web in site.webs:
             web.must("sudo install /dev/stdin /srv/web/release", RELEASE_SCRIPT)
-        site.follow(passage("upgrading.md", "Move from copied recipes to `serf setup`"))
+        site.follow(passage("older-releases.md", "Move from copied recipes to `serf setup`"))
         with no_request_fails():
             deploy(site, "deploy web", "v2")
         site.lb.must("sudo serf setup token")
 
-        site.follow(passage("upgrading.md", "Roll back to 0.8.0"))
+        site.follow(passage("older-releases.md", "Roll back to 0.8.0"))
         site.lb.wait("test $(grep -c 'server web' /etc/haproxy/haproxy.cfg) = 2")
         with no_request_fails():
             install(site, ".")
