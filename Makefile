@@ -49,7 +49,7 @@ check: ## unit tests, simulations and a tour with real agents; needs no privileg
 	@tools/install-packages build
 	@$(PYTHON) tools/run-tests quick
 
-test: ## the full suite: adds every feature with real agents, in about 15 minutes
+test: ## adds every feature, with real agents
 	@tools/install-packages $(test_packages)
 	@tools/unpack-serf
 	@tools/unpack-haproxy
