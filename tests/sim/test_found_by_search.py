@@ -102,3 +102,7 @@ def test_an_ack_for_a_previous_instance_revives_no_member_that_has_left():
 
 def test_a_list_that_lacks_only_a_refutation_is_outdated_too():
     assert_passes("missed-refutation", 5416)
+
+
+def test_a_member_that_restarts_in_a_partition_reports_the_events_that_expire_meanwhile():
+    assert_passes("restart-in-a-partition", 1798908894)

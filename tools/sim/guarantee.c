@@ -31,15 +31,16 @@ struct waiting_event {
 
 struct history {
     uint64_t began;
-    uint64_t started;               /* the current instance */
-    uint64_t in_cluster;            /* since when; TIME_NEVER until then */
-    uint64_t newest_deploy;         /* the Lamport time of the last one that ran */
-    uint32_t deploy_number;         /* of that one */
-    uint64_t clock_cluster;         /* its cluster id, once it has peers and its clock has moved */
-    bool restarted;                 /* since it ran */
-    uint64_t longest_transit;       /* of the stream data that it has read */
-    uint64_t missed;                /* as reported by the core */
-    uint8_t ran[USER_EVENTS_MAX];   /* a bit for each handler */
+    uint64_t started;             /* the current instance */
+    uint64_t connected;           /* when the network was first healthy since then, or TIME_NEVER */
+    uint64_t in_cluster;          /* since when; TIME_NEVER until then */
+    uint64_t newest_deploy;       /* the Lamport time of the last one that ran */
+    uint32_t deploy_number;       /* of that one */
+    uint64_t clock_cluster;       /* its cluster id, once it has peers and its clock has moved */
+    bool restarted;               /* since it ran */
+    uint64_t longest_transit;     /* of the stream data that it has read */
+    uint64_t missed;              /* as reported by the core */
+    uint8_t ran[USER_EVENTS_MAX]; /* a bit for each handler */
     bool reported[USER_EVENTS_MAX]; /* a report of missed events has covered its Lamport time */
     struct event_id first_twins[USER_EVENTS_MAX];
     uint64_t early_ltimes[USER_EVENTS_MAX]; /* of those that it sent before its first push/pull */
@@ -108,6 +109,7 @@ void guarantee_started(struct simulation *simulation, uint32_t member, bool rest
         history->in_cluster = TIME_NEVER;
     history->next = history->count = 0;
     history->started = simulation->now;
+    history->connected = TIME_NEVER;
     history->restarted = true;
     history->clock_cluster = 0;
     simulation->guarantee->rebuilt |= simulation->guarantee->formed && simulation->up_count == 1;
@@ -367,6 +369,9 @@ void guarantee_effect(struct simulation *simulation, struct machine *machine,
     struct history *history = &simulation->guarantee->histories[machine->number];
     note_merge(simulation, history, machine->serf);
     note_unity(simulation);
+    uint64_t *connected = &simulation->guarantee->histories[machine->number].connected;
+    if (*connected == TIME_NEVER && simulation->checker->healthy)
+        *connected = simulation->now;
     if (effect->kind == EFFECT_RECORD)
         buffer_append_span(&machine->snapshot, effect->record.lines);
     else if (effect->kind == EFFECT_MEMBER_EVENT)
@@ -493,7 +498,9 @@ static bool may_have_expired(const struct simulation *simulation, const struct h
     const struct guarantee *guarantee = simulation->guarantee;
     uint64_t united =
         event < guarantee->united_count ? guarantee->united_at[event] : simulation->now;
-    uint64_t within_reach = history->started > united ? history->started : united;
+    uint64_t connected =
+        history->connected < simulation->now ? history->connected : simulation->now;
+    uint64_t within_reach = connected > united ? connected : united;
     return simulation->checker->deliveries.event_times[event] + max_age(simulation) <
            within_reach + catch_up_time + guarantee->jumps;
 }
