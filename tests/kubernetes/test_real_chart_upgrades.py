@@ -120,7 +120,8 @@ def rendered_for_another_namespace(namespace, workload, old, new, values):
         assert done.returncode == 0, done.stderr
         namespace.must("apply", "--filename=-", input=done.stdout)
     apply(old)
-    return check_upgrade_and_rollback(namespace, workload, lambda: apply(new, f"--namespace={namespace.name}"), lambda: apply(old))
+    return check_upgrade_and_rollback(namespace, workload, lambda: apply(new, f"--namespace={namespace.name}"),
+                                      lambda: apply(old))
 
 
 def run_scenario(kubernetes, released, directory, name):
