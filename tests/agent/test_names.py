@@ -224,7 +224,8 @@ def test_a_link_local_address_is_refused(machine, flag, text):
         in done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("text, remedy", [("*", "; for all addresses of this machine write 0.0.0.0"), ("7946", "; correct"),
+@pytest.mark.parametrize("text, remedy", [("*", "; for all addresses of this machine write 0.0.0.0"),
+                                          ("7946", "; if that is a port, write HOST:7946"),
                                           ("${HOST}", "; correct"), ("010.0.0.1", "; correct")])
 def test_an_invalid_host_name_is_never_sent_to_dns(machine, names, text, remedy):
     done = run(OURS, "agent", "-check-config", "-node=x", f"-bind={text}", launcher=machine.launcher)
