@@ -23,7 +23,7 @@
 
 static unsigned failing_syncs;
 
-/* In place of the C library's. */
+/* Overrides the C library's function. */
 int fsync(int descriptor)
 {
     if (failing_syncs == 0)

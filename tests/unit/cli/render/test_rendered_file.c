@@ -9,7 +9,7 @@
 static struct buffer error;
 static const char *failing_path; /* syncs fail for every file whose path begins like this */
 
-/* In place of the C library's. */
+/* Overrides the C library's function. */
 int fsync(int descriptor)
 {
     char link[32], path[256] = "";
