@@ -155,8 +155,10 @@ static void apply_alive(struct swim *swim, struct swim_stream *stream,
         .meta = node->meta,
         .versions = node->versions,
     };
+    uint32_t dropped_before = swim->dropped_alives;
     stream->push_pull.new_members +=
         state_apply_alive(swim, &stream->remote, &alive, !stream->push_pull.was_alone);
+    stream->push_pull.merge.is_incomplete |= swim->dropped_alives != dropped_before;
 }
 
 /* A member that the peer lists as dead only becomes suspect here, so that it can still refute. */
@@ -254,7 +256,8 @@ static void finish_merge(struct swim *swim, struct swim_stream *stream)
     if (stream->kind != STREAM_KIND_INCOMING && !stream->push_pull.reached_self)
         listing_check_on_reply(swim, stream, stream->push_pull.merge.lists_local);
     if (stream->kind == STREAM_KIND_JOIN)
-        stream_report_join(swim, stream, NULL);
+        stream_report_join(swim, stream,
+                           stream->push_pull.merge.is_incomplete ? "out of memory" : NULL);
     introduce_groups(swim, &stream->push_pull);
     anti_entropy_note_exchange(swim);
     short_state_on_merged(swim, stream);

@@ -27,7 +27,8 @@ struct merge {
     struct version_survey compatible; /* the remote members that are compatible with us */
     struct version_survey combined;   /* those and all members of the local table */
     bool has_compatible, has_incompatible;
-    bool lists_local; /* the state has an entry with the local member's name */
+    bool lists_local;   /* the state has an entry with the local member's name */
+    bool is_incomplete; /* a live member was left out for lack of memory */
     struct death_report own_death;
     /* Only if the local member was alone when it sent its own state. */
     struct endpoint group; /* one of the live members in the state; port 0 if there is none */

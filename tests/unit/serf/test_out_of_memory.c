@@ -49,6 +49,7 @@ struct life {
     uint64_t now;
     uint32_t opened; /* the stream that was opened last */
     uint32_t request;
+    bool succeeded; /* the command that ended last */
 };
 
 static void drain(struct life *life)
@@ -59,8 +60,10 @@ static void drain(struct life *life)
             life->opened = effect.open.stream;
         if (effect.kind == EFFECT_RESOLVE)
             life->request = effect.resolve.request;
-        if (effect.kind == EFFECT_COMMAND_DONE)
+        if (effect.kind == EFFECT_COMMAND_DONE) {
             assert_true(effect.done.ok || effect.done.error.size > 0);
+            life->succeeded = effect.done.ok;
+        }
         if (effect.kind == EFFECT_KEYS_DONE)
             assert_true(effect.keys.report->responses > 0 || effect.keys.error.size > 0);
     }
@@ -295,6 +298,53 @@ TEST(a_failed_allocation_costs_a_step_and_never_the_member)
     keyring_add(keyring, span_text("0123456789abcdef"));
     fail_each_allocation_in_turn(keyring);
     keyring_free(keyring);
+    buffer_fini(&prepared);
+}
+
+/* Fails the nth allocation while the reply to a join is merged. Returns whether there were so many. */
+static bool join_with_failure(int64_t nth, bool *succeeded, bool *lists_peer)
+{
+    struct siphash_key key = {1, 2};
+    struct intern_pool pool;
+    uint8_t seed[RANDOM_SEED_SIZE] = {1};
+    struct serf_config config;
+    struct span seed_node = span_text("10.0.0.9");
+    struct life life = {.now = NANOSECONDS_PER_S};
+    BUFFER(error, 1024);
+    intern_init(&pool, &key);
+    serf_config_init(&config, swim_config_local);
+    config.swim.name = span_text("self");
+    config.swim.advertise = peer();
+    config.swim.advertise.address[3] = 1;
+    life.serf = serf_new(&config, &pool, seed, life.now, &error);
+    serf_join(life.serf, life.now, &seed_node, 1, false);
+    drain(&life);
+    serf_stream_opened(life.serf, life.now, life.opened);
+    drain(&life);
+
+    allocations_left = nth;
+    receive_state(&life, life.opened);
+    bool has_failed = allocations_left < 0;
+    allocations_left = -1;
+    *succeeded = life.succeeded;
+    *lists_peer = member_table_find(&life.serf->core.table, span_text("other")) != MEMBER_NONE;
+    serf_free(life.serf);
+    intern_fini(&pool);
+    return has_failed;
+}
+
+TEST(a_join_succeeds_only_if_memory_sufficed_for_the_members_of_the_reply)
+{
+    bool succeeded, lists_peer;
+    int64_t nth = 0, failures = 0;
+    buffer_init(&prepared, 65536);
+    buffer_extend(&prepared, 16384);
+    while (join_with_failure(nth++, &succeeded, &lists_peer)) {
+        assert_true(lists_peer || !succeeded);
+        failures += !succeeded;
+    }
+    assert_true(failures > 0);
+    assert_true(succeeded && lists_peer);
     buffer_fini(&prepared);
 }
 
