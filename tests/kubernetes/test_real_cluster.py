@@ -6,6 +6,7 @@ import itertools
 import json
 import os
 import re
+import shlex
 import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -103,13 +104,15 @@ def scale_to_two_and_back(namespace, scale):
     return before, after
 
 
+def readme_commands(program):
+    return [shlex.split(line) for line in re.findall(rf"(?m)^\$ {program} (.*)", (REPOSITORY / "README.md").read_text("utf-8"))]
+
+
 def test_the_commands_of_the_readme_start_five_pods_that_scale_down_and_up(kubernetes):
-    """These are the original example's four steps, the last of which reads a pod's log."""
+    """They run without a pause, as if pasted. The original example has the same steps, and then reads a pod's log."""
     namespace = Namespace(kubernetes, "readme", "baseline", "name=serf")
-    *setup, members = map(str.split, re.findall(r"(?m)^\$ kubectl ([^#\n]*)", (REPOSITORY / "README.md").read_text("utf-8")))
-    for words in setup:
-        namespace.must(*words)
-    wait_until(lambda: ((done := namespace.kubectl(*members)).stdout.count(" alive") == 5, done), "five members are alive")
+    *_, members = [namespace.must(*words) for words in readme_commands("kubectl")]
+    assert len(re.findall(r"(?m)^serf-\S+ +\S+ +alive", members)) == 5, members
     pods, service = wait_listed(namespace, 5), namespace.get("service", "serf")["spec"]["clusterIP"]
     for pod in pods:
         log = namespace.must("logs", pod)
@@ -118,6 +121,16 @@ def test_the_commands_of_the_readme_start_five_pods_that_scale_down_and_up(kuber
     before, after = scale_to_two_and_back(namespace, lambda count: namespace.must("scale", "rc", "serf", f"--replicas={count}"))
     assert len(before & after) == 1
     namespace.must("delete", "rc", "serf")
+
+
+def test_the_helm_command_of_the_readme_installs_an_encrypted_cluster(kubernetes):
+    (words,) = readme_commands("helm")
+    assert (done := kubernetes.run("helm", *words)).returncode == 0, done.stderr
+    shown = kubernetes.run("kubectl", "--namespace=serf", "exec", "deployment/serf", "--",
+                           "sh", "-c", "serf wait -alive=3 >/dev/null && serf info -format=json")
+    assert shown.returncode == 0, shown.stderr
+    assert json.loads(shown.stdout)["serf"]["encrypted"] == "true"
+    assert kubernetes.run("helm", "--namespace=serf", "uninstall", "serf").returncode == 0
 
 
 def test_the_members_of_the_chart_s_statefulset_are_alive_again_when_they_scale_down_and_up(kubernetes):
