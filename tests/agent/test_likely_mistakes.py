@@ -1,5 +1,9 @@
 """Input that is valid but probably a mistake keeps its result, and gets a warning."""
 
+import fcntl
+import signal
+import time
+
 import pytest
 
 from agents import OURS, next_host, run
@@ -35,6 +39,23 @@ def test_a_start_and_a_reload_warn_about_a_handler_that_cannot_run(cluster, tmp_
     script.chmod(0o755)
     agent.reload(handler_dir=str(script.parent))
     agent.wait_log("member-failed' cannot run: its interpreter")
+
+
+def test_a_handler_on_a_hung_disk_blocks_neither_a_start_nor_a_reload(cluster, tmp_path):
+    """A write lease stands in for the disk: opening the file blocks until the kernel revokes the lease, after 45 s."""
+    script = tmp_path / "alert"
+    script.write_text("#!/bin/sh\n")
+    script.chmod(0o755)
+    with script.open("r+b") as held:
+        fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would kill the test.
+        fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        began = time.monotonic()
+        agent = cluster.agent(OURS, "a", config={"event_handlers": [f"member-failed={script}"]}, profile="local")
+        agent.reload(tags={"role": "web"})
+        assert agent.members()["a"]["tags"] == {"role": "web"}
+        agent.cli("leave")
+        assert agent.wait_exit() == 0
+        assert time.monotonic() - began < 40
 
 
 @pytest.mark.parametrize("way", ["-join", "-retry-join", "command"])

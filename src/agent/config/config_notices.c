@@ -7,11 +7,16 @@
 #include "handler_spec.h"
 #include "log.h"
 #include "serf.h"
+#include "time_units.h"
 #include "words.h"
 
 #include <ctype.h>
 
 enum { LINE_SIZE_MAX = 64 * 1024 };
+
+/* How long to wait for the disk of the handlers' programs. A waiting agent answers no probes. */
+#define AGENT_WAIT_NS (250 * NANOSECONDS_PER_MS)
+#define CHECK_WAIT_NS (5 * NANOSECONDS_PER_S)
 
 struct notices {
     struct agent_config *config;
@@ -92,21 +97,33 @@ static void notice_joined(const struct notices *to)
     }
 }
 
+/* A handler that looks like several has its own warning, so it gets an empty script. */
+static bool append_script(struct text_list *scripts, const char *handler)
+{
+    struct handler_spec spec;
+    if (!handler_spec_parse(&spec, handler, IGNORED_ERROR))
+        return false;
+    bool good = text_list_append(scripts, span_text(handler_spec_next(&spec) ? "" : spec.script));
+    handler_spec_fini(&spec);
+    return good;
+}
+
 /* This is never an error, because the program may be installed after the agent has started. */
 static void notice_programs(const struct notices *to, const char *key,
                             const struct text_list *handlers)
 {
+    SCOPED(text_list_fini) struct text_list scripts = {0};
+    SCOPED(text_list_fini) struct text_list faults = {0};
     bool is_list = handlers == &to->config->event_handlers;
-    for (size_t i = 0; i < handlers->count; i++) {
-        struct handler_spec spec;
-        BUFFER(reason, LINE_SIZE_MAX);
-        if (!handler_spec_parse(&spec, handlers->values[i], IGNORED_ERROR))
-            continue;
-        if (!handler_spec_next(&spec) && !handler_program_check(spec.script, &reason))
+    for (size_t i = 0; i < handlers->count; i++)
+        if (!append_script(&scripts, handlers->values[i]))
+            return;
+    handler_programs_check(&scripts, to->config->check_only ? CHECK_WAIT_NS : AGENT_WAIT_NS,
+                           &faults);
+    for (size_t i = 0; i < faults.count; i++)
+        if (*faults.values[i] != '\0')
             warn(to, key, is_list ? handlers->values[i] : NULL, "Warning: the event handler %s",
-                 buffer_text(&reason));
-        handler_spec_fini(&spec);
-    }
+                 faults.values[i]);
 }
 
 static void notice_handler_file(void *context, const char *text)

@@ -4,12 +4,16 @@
 #ifndef CONFIG_HANDLER_PROGRAM_H
 #define CONFIG_HANDLER_PROGRAM_H
 
-#include "buffer.h"
+#include "text_map.h"
 
-/* Returns false if the script begins with a plain path that this process cannot execute, and appends
- * "'PATH' cannot run: " with the reason and the fix. It makes no guess about anything that the shell
- * would expand or search for. */
-bool handler_program_check(const char *script, struct buffer *error);
+/* Fills the empty `faults` with one text for each script. If the script begins with a plain path that
+ * this process cannot execute, that is "'PATH' cannot run: " with the reason and the fix. Otherwise
+ * it is empty. It makes no guess about anything that the shell would expand or search for.
+ *
+ * The programs may be on a disk that hangs, so a thread looks at them. If it takes longer than
+ * `timeout` nanoseconds, or resources run out, `faults` has fewer texts than there are scripts. */
+void handler_programs_check(const struct text_list *scripts, uint64_t timeout,
+                            struct text_list *faults);
 
 /* Detects a shebang line that ends in CRLF. The kernel would look for an interpreter whose name ends
  * in a carriage return, and the shell would misleadingly report the script as not found. `path` must
