@@ -142,16 +142,43 @@ def test_an_instance_stays_out_through_its_turn_and_a_failed_script_leaves_it_ou
     fleet.wait(healthy="ab")
 
 
+def go_around(fleet, broken, version):
+    """Deploys until the outdated machine `broken` stops that, and again with the filters that the error suggests."""
+    broken.set("fail")
+    done = fleet.deploy(version, status=1)
+    advice = done.stdout.partition(f"{broken.name} was already outdated before its turn")[2]
+    assert "go around it with" in advice and "Done:" not in done.stderr, done
+    fleet.deploy(version, "-settle=1s", *shlex.split(advice.partition("go around it with")[2]))
+
+
 def test_an_outdated_instance_that_stops_a_deploy_is_named_with_a_way_around_it(fleet):
     a, b, c = fleet.start("abc")
     fleet.miss(b)
     fleet.wait(healthy="ac", outdated="b")
-    b.set("fail")
-    done = fleet.deploy("v3", status=1)
-    advice = (done.stdout + done.stderr).partition("b was already outdated before its turn")[2]
-    assert "go around it with" in advice and a.releases()[-1] == c.releases()[-1] == "v2", done
-    fleet.deploy("v3", "-settle=1s", *shlex.split(advice.partition("go around it with")[2])[:2])
+    go_around(fleet, b, "v3")
     assert [machine.releases()[-1] for machine in (a, b, c)] == ["v3", "v1", "v3"]
+
+
+def test_the_way_around_an_outdated_instance_avoids_other_failing_ones(fleet):
+    a, b, c = fleet.start("abc")
+    fleet.miss(b)
+    c.installed.write_text("status-503")
+    c.set("fail")
+    fleet.wait(healthy="a", outdated="b")
+    go_around(fleet, b, "v3")
+    assert a.releases()[-1] == "v3"
+
+
+def test_the_way_around_an_outdated_instance_reaches_a_healthy_one_without_a_version(fleet):
+    a, b, c = fleet.start("abc")
+    fleet.miss(b)
+    b.installed.write_text("status-503")
+    c.set("fail")
+    fleet.deploy("v2", "-node=c", status=1)
+    c.clear("fail")
+    fleet.wait(healthy="ac", outdated="b")
+    go_around(fleet, b, "v3")
+    assert a.releases()[-1] == c.releases()[-1] == "v3"
 
 
 def test_an_instance_in_maintenance_misses_the_deploy_and_is_skipped_until_that_ends(fleet):

@@ -205,6 +205,30 @@ static bool depends_on_checks(enum rollout_status status)
            status == ROLLOUT_NOT_VERIFIED || status == ROLLOUT_FAILED_LATER;
 }
 
+static bool passing_peers_have_versions(const struct rollout *rollout,
+                                        const struct rollout_instance *instance)
+{
+    for (size_t i = 0; i < rollout->count; i++) {
+        const struct instance_view *view = &rollout->instances[i]->view;
+        if (rollout->instances[i] != instance && view->selected &&
+            view->presence == PRESENCE_ALIVE && view->state == HEALTH_PASSING && !*view->version)
+            return false;
+    }
+    return true;
+}
+
+/* An outdated instance passes again once the filtered deploy has erased the last mark, and would
+ * then be selected. Its failed script has left it without a version, so a second filter excludes
+ * it, unless that would also leave out a healthy instance. */
+static void append_deploy_filters(struct buffer *out, const struct rollout *rollout,
+                                  const struct rollout_instance *instance, const char *service)
+{
+    buffer_printf(out, "'" SERVICE_TAG_PREFIX "%s=.*passing.*'", service);
+    if (instance->was_outdated && instance->exit_status != 0 &&
+        passing_peers_have_versions(rollout, instance))
+        buffer_printf(out, " -tag '" VERSION_TAG_PREFIX "%s=.+'", service);
+}
+
 /* A failing instance goes first, so one that no release can repair would stop every rollout. */
 static void append_way_around(struct buffer *out, const struct rollout *rollout,
                               const struct rollout_instance *instance, const char *name,
@@ -221,15 +245,10 @@ static void append_way_around(struct buffer *out, const struct rollout *rollout,
     else
         buffer_append_text(out, "put it into maintenance or ");
     buffer_append_text(out, "go around it with -tag ");
-    /* An outdated instance passes again once the filtered deploy has erased the last mark, and would
-     * then be selected. Its failed script has left it without a version, which does not change. */
-    bool lacks_version = rollout->options.is_deploy && instance->exit_status != 0;
     if (instance->before.machine_is_failing)
         buffer_append_text(out, "'" HEALTH_TAG "=^(passing)?$'");
-    else if (instance->was_outdated && lacks_version)
-        buffer_printf(out, "'" VERSION_TAG_PREFIX "%s=.+'", service);
     else if (rollout->options.is_deploy)
-        buffer_printf(out, "'" SERVICE_TAG_PREFIX "%s=.*passing.*'", service);
+        append_deploy_filters(out, rollout, instance, service);
     else
         buffer_printf(out, SERVICE_TAG_PREFIX "%s=passing", service);
 }
