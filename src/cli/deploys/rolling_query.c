@@ -324,10 +324,11 @@ static void finish_turns(struct driver *driver)
 {
     size_t running = 0;
     for (size_t i = 0; i < driver->queried_count; i++) {
-        if (instance_is_in_turn(driver->queried[i]))
-            driver->queried[running++] = driver->queried[i];
-        else
-            print_state(driver, "", driver->queried[i], " ");
+        struct rollout_instance *instance = driver->queried[i];
+        if (instance_is_in_turn(instance))
+            driver->queried[running++] = instance;
+        else if (instance->phase != TURN_PENDING || !instance_is_alive(instance))
+            print_state(driver, "", instance, " "); /* A turn that is repeated has not finished. */
     }
     driver->queried_count = running;
     if (running == 0) {

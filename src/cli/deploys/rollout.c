@@ -656,9 +656,12 @@ static bool make_start(struct rollout *rollout, uint64_t now, struct rollout_que
     struct rollout_instance *instance = fill_batch(rollout, now);
     if (!instance && !(instance = find_start_to_resend(rollout)))
         return false;
-    /* The agent does not have the turn, so nothing has kept another catch-up from beginning. */
+    /* The agent does not have the turn, so nothing has kept another catch-up from beginning. The
+     * instance has to be claimed again. Ending the rollout would leave earlier turns unverified. */
     if (instance->report.owner != rollout->options.id && catch_up_lacks_claim(rollout, instance)) {
-        set_status(rollout, ROLLOUT_SUPERSEDED, instance);
+        instance->has_lost_turn = true; /* A start could still be on its way. */
+        cancel_turn(rollout, instance);
+        rollout->step_began = rollout->fresh_from = now;
         return false;
     }
     instance->sent_at = now;
@@ -702,7 +705,6 @@ bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query
         follow(rollout, rollout->instances[i], now);
     if (!rollout_has_ended(rollout) && rollout->running == 0)
         take_next_step(rollout, now);
-    if (!rollout_has_ended(rollout) && make_start(rollout, now, query))
-        return true;
-    return !rollout_has_ended(rollout) && polls_make_next(rollout, now, query);
+    return !rollout_has_ended(rollout) &&
+           (make_start(rollout, now, query) || polls_make_next(rollout, now, query));
 }

@@ -174,7 +174,7 @@ struct rollout_instance {
     bool is_newcomer;          /* it has not been available all along, and may still be booting */
     bool may_stand_by;         /* after its turn, because it is a replica */
     bool is_retiring;          /* it is drained after its turn, so that it may leave */
-    bool has_lost_turn;        /* its machine shut down after the handlers may have started */
+    bool has_lost_turn;        /* a turn was canceled after the handlers may have started */
     bool has_acked;            /* the query of its turn; set by the driver */
 };
 
@@ -248,8 +248,8 @@ bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query
  * or if its start was sent again after that poll. */
 bool rollout_abandon_queued(struct rollout *rollout);
 
-/* After that, makes the instances unverified whose machines shut down in their turns, and are back but
- * have had no second turn. They may no longer have their old release. */
+/* After that, makes the instances unverified whose turns were canceled, as by a shutdown, and that
+ * are available but have had no second turn. They may no longer have their old release. */
 void rollout_recall_lost_turns(struct rollout *rollout);
 
 static inline bool rollout_has_ended(const struct rollout *rollout)

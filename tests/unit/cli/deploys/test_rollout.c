@@ -718,7 +718,7 @@ TEST(simultaneous_catch_ups_overlap_only_on_instances_that_are_out_of_discovery)
 }
 
 /* Its agent withdraws the queued turn, and another catch-up finds no claim any more. */
-TEST(a_catch_up_repeats_a_withdrawn_start_after_a_stall_only_if_its_instance_is_out_of_discovery)
+TEST(a_stalled_catch_up_overlaps_another_only_if_its_instance_is_out_of_discovery)
 {
     for (int is_serving = 0; is_serving < 2; is_serving++) {
         WORLD(3);
@@ -732,10 +732,31 @@ TEST(a_catch_up_repeats_a_withdrawn_start_after_a_stall_only_if_its_instance_is_
         run_until(world, &world->machines[1].handler_ends_at);
         pipeline->is_stalled = false;
         world->machines[0].queue_blocked_until = 0;
-        run_until(world, &pipeline->ended_at);
-        assert_int_equal(pipeline->visits[0].runs, !is_serving);
-        assert_int_equal(pipeline->rollout.status,
-                         is_serving ? ROLLOUT_SUPERSEDED : ROLLOUT_SUCCEEDED);
+        bool have_overlapped = false;
+        while (!pipeline->ended_at) {
+            world_step(world);
+            have_overlapped |= world->machines[0].is_drained && world->machines[1].is_drained;
+        }
+        assert_int_equal(have_overlapped, !is_serving);
+    }
+}
+
+TEST(a_catch_up_whose_claim_has_lapsed_still_verifies_its_earlier_turns)
+{
+    for (int is_broken = 0; is_broken < 2; is_broken++) {
+        WORLD(4);
+        make_catch_up(pipeline, 0, pipeline->start_at);
+        pipeline->end = 3;
+        world->machines[2].queue_blocked_until = FOREVER_NS;
+        run_until(world, &pipeline->visits[2].began_at);
+        pipeline->is_stalled = true;
+        run_for(world, 2 * TURN_BUSY_NS);
+        pipeline->is_stalled = false;
+        world->machines[2].queue_blocked_until = 0;
+        run_for(world, SECONDS(1));
+        world->machines[1].is_broken = is_broken;
+        assert_ends(world, is_broken ? ROLLOUT_FAILED_LATER : ROLLOUT_SUCCEEDED, 3);
+        assert_int_equal(pipeline->visits[2].runs, 1);
     }
 }
 
