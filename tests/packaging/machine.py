@@ -73,7 +73,8 @@ class Machine:
         for cgroup in self.cgroups:
             (cgroup / "cgroup.procs").write_text(str(os.getpid()), "ascii")
 
-    def boot(self, until="systemctl is-system-running | grep -Ex 'running|degraded'"):
+    def boot(self, until="systemctl is-system-running | grep -Ex 'running|degraded'", options=()):
+        """`options` are for systemd-nspawn."""
         self.boot_condition = until
         for cgroup in self.cgroups:
             cgroup.mkdir()
@@ -85,7 +86,7 @@ class Machine:
                  "unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs /run && exec "$@"', "sh",
                  "systemd-nspawn", "--boot", f"--directory={self.root}", f"--machine={self.name}", "--register=no",
                  "--keep-unit", f"--network-bridge={BRIDGE}", "--resolv-conf=off", "--timezone=off",
-                 "--link-journal=no", "--console=read-only", "--system-call-filter=bpf"],
+                 "--link-journal=no", "--console=read-only", "--system-call-filter=bpf", *options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=self._enter_cgroups)
         wait_until(self._has_booted, f"{self.name} has booted")
 

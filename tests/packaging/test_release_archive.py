@@ -51,7 +51,7 @@ def test_it_has_every_path_that_the_units_and_the_manual_name(usr):
 def test_systemd_never_executes_haproxy_directly(usr):
     """Under SELinux, it would stay in systemd's domain. The tests have no policy that could show that."""
     unit = (usr / "lib/systemd/system/serf-proxy@.service").read_text("utf-8")
-    assert set(re.findall(r"(?m)^Exec\w+=(.*)haproxy ", unit)) == {"env "}
+    assert set(re.findall(r"(?m)^Exec\w+=(?=.*haproxy )(\S+)", unit.replace("\\\n", ""))) == {"env"}
 
 
 def test_everything_belongs_to_root_and_only_root_can_write(entries):
