@@ -353,6 +353,16 @@ def test_a_fresh_install_starts_and_listens_on_loopback_only(debian):
     assert "alive: " in debian.read("var/lib/serf/snapshot"), "the delivery guarantee needs a snapshot"
 
 
+def test_it_installs_on_a_file_system_that_cannot_sync_a_directory(debian):
+    # procfs refuses fsync with EINVAL, as the shared folder of a VM does.
+    (debian.path / "var/lib/serf").symlink_to("/proc/fs")
+    try:
+        debian.install(package("cserf"))
+    finally:
+        (debian.path / "var/lib/serf").unlink()
+    assert debian.has(WANTS)
+
+
 def test_an_install_after_a_remove_is_a_fresh_one(debian):
     debian.install(package("cserf"))
     debian.must("dpkg", "--remove", "cserf")

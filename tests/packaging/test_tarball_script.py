@@ -113,3 +113,7 @@ def test_the_running_release_returns_if_its_new_contents_cannot_take_its_place(h
     host.publish("main", "second")
     assert host.release("main", 'mv() { [ "$1" != incoming/files ] && command mv "$@"; }').returncode != 0
     assert host.current.read_text("ascii") == "first"
+
+
+def test_a_deploy_succeeds_on_a_file_system_that_cannot_sync_a_directory(host):
+    host.deploy("v1", "first", 'sync() { [ "$1" = --file-system ] || [ ! -d "$1" ]; }')

@@ -41,6 +41,18 @@ def test_it_installs_every_file_whatever_the_umask(tmp_path):
     assert (usr / "share/cserf/new").stat().st_mode & 0o777 == 0o755
 
 
+def test_it_succeeds_on_a_file_system_that_cannot_sync_a_directory(tmp_path):
+    usr, new, programs = tmp_path / "usr", tmp_path / "new", tmp_path / "programs"
+    make_version(usr)
+    archive, script = make_version(new), usr / "share/cserf/upgrade"
+    programs.mkdir()
+    (programs / "sync").write_text('#!/bin/sh\n[ "$1" = --file-system ] || [ ! -d "$2" ]\n', "ascii")
+    (programs / "sync").chmod(0o755)
+    script.write_text(script.read_text("utf-8").replace("PATH=", f"PATH={programs}:"), "utf-8")
+    assert upgrade(usr, archive).returncode == 0
+    assert files_in(usr).items() >= files_in(new).items()
+
+
 @pytest.mark.parametrize("damage, message", [('truncate -s -9 "$0"', "damaged or incomplete"), ('rm "$0"', "is not a file"),
                                              ('tar -czf "$0" new', "has no bin/serf"), ("true", "does not run")])
 def test_a_bad_archive_changes_no_file(tmp_path, damage, message):
