@@ -133,6 +133,19 @@ def test_the_helm_command_of_the_readme_installs_an_encrypted_cluster(kubernetes
     assert kubernetes.run("helm", "--namespace=serf", "uninstall", "serf").returncode == 0
 
 
+def test_the_chart_generates_a_key_for_pods_that_wait_for_one_but_not_for_those_that_run(kubernetes):
+    namespace = Namespace(kubernetes, "lost-key")
+    upgrade = ("upgrade", "serf", CHART, "--set=replicas=1,encryption.autoGenerate=true")
+    namespace.helm("install", "serf", CHART, "--set=replicas=1,encryption.keyringSecret=serf-keyring")
+    wait_until(namespace.pods, "a pod waits for its Secret")
+    namespace.helm(*upgrade)
+    namespace.wait_rolled_out()
+    namespace.must("delete", "secret", "serf-keyring")
+    refused = kubernetes.run("helm", f"--namespace={namespace.name}", *upgrade)
+    assert refused.returncode != 0 and "Recover the key from a running pod" in refused.stderr, refused.stderr
+    namespace.helm("uninstall", "serf")
+
+
 def test_the_members_of_the_chart_s_statefulset_are_alive_again_when_they_scale_down_and_up(kubernetes):
     namespace = Namespace(kubernetes, "scaled")
     for _ in range(2):

@@ -17,11 +17,13 @@ def tools():
 
 
 class ServerWithRelease(ToolServer):
-    """Answers `lookup` with the objects of a release."""
+    """Answers `lookup` with the objects and the pods of a release."""
 
-    running = ()
+    running, pods = (), ()
 
     def answer(self, method, path, query, headers, sent):
+        if path.endswith("/pods"):
+            return {"apiVersion": "v1", "kind": "PodList", "items": self.pods}
         for item in self.running:
             if path.endswith(f"/{plural(item['kind'])}/{item['metadata']['name']}"):
                 return item
@@ -32,9 +34,14 @@ class ServerWithRelease(ToolServer):
 def upgrade(tmp_path_factory):
     server = ServerWithRelease(tmp_path_factory.mktemp("server"))
 
-    def run(old, new, rendered_for="default", deleted_kind=None):
+    def run(old, new, rendered_for="default", deleted_kind=None, change=lambda workload, pod: None):
         installed = parse(must("helm", "template", "my", CHART, f"--namespace={rendered_for}", f"--set={old}"))
         server.running = [item for item in installed if item["kind"] != deleted_kind]
+        (workload,) = [item for item in installed if item["apiVersion"] == "apps/v1"]
+        pod = {"metadata": {"name": "member", "labels": dict(workload["spec"]["template"]["metadata"]["labels"])},
+               "status": {"phase": "Running"}}
+        change(workload, pod)
+        server.pods = [{"metadata": {"name": "unlabeled"}, "status": {"phase": "Running"}}, pod]
         return tool("helm", "template", "my", CHART, "--is-upgrade", f"--set={new}", *server.helm)
     yield run
     server.stop()
@@ -83,6 +90,20 @@ def test_no_key_is_generated_while_pods_run_with_another(upgrade, old, new, kind
                                       ("encryption.keyringSecret=own", RECREATE)])
 def test_a_key_is_generated_if_no_pod_keeps_running_with_another(upgrade, old, new):
     done = upgrade(old, f"{GENERATED},{new}", deleted_kind="Secret")
+    assert "kind: Secret" in done.stdout, done.stderr
+
+
+DELETING = {"deletionTimestamp": "2027-01-01T00:00:00Z"}
+WITHOUT_A_KEY = {
+    "the pod waits for its Secret": lambda workload, pod: pod["status"].update(phase="Pending"),
+    "the pod is terminating": lambda workload, pod: pod["metadata"].update(DELETING),
+    "the release is being uninstalled": lambda workload, pod: workload["metadata"].update(DELETING),
+    "the pod is another release's": lambda workload, pod: pod["metadata"]["labels"].update({"app.kubernetes.io/instance": "other"})}
+
+
+@pytest.mark.parametrize("situation", WITHOUT_A_KEY)
+def test_a_key_is_generated_if_the_workload_has_no_pod_that_runs_and_stays(upgrade, situation):
+    done = upgrade(GENERATED, GENERATED, deleted_kind="Secret", change=WITHOUT_A_KEY[situation])
     assert "kind: Secret" in done.stdout, done.stderr
 
 

@@ -29,12 +29,26 @@ replace no pod at all, so even the Recreate strategy would not prevent a split. 
 {{- range (((($running).spec).template).spec).volumes }}
 {{- if and (eq .name "keyring-secret") .secret }}
 {{- $oldKeyRemains := eq .secret.secretName $secret | ternary "serf.podsKeepRunning" "serf.podsOverlap" }}
-{{- if include $oldKeyRemains (list $ $running) }}
+{{- if and (include $oldKeyRemains (list $ $running)) (include "serf.hasRunningPod" (list $ $running)) }}
 {{- $kubectl := printf "kubectl --namespace %s" $.Release.Namespace }}
 {{- $read := printf "%s exec %s/%s -c serf -- cat /keyring/keyring.json >keyring.json" $kubectl (lower $.Values.kind) $running.metadata.name }}
 {{- $create := printf "%s create secret generic %s --from-file=keyring.json" $kubectl $secret }}
-{{- fail (printf "the Secret %s does not exist, and pods with a newly generated key could not join the running ones. Recover the key from a running pod with `%s && %s`, and upgrade again. In an image without cat, `serf keys -list` shows the key. If no pod is running, upgrade to replicas=0 or reinstall" $secret $read $create) }}
+{{- fail (printf "the Secret %s does not exist, and pods with a newly generated key could not join the running ones. Recover the key from a running pod with `%s && %s && rm keyring.json`, and upgrade again. In an image without cat, `serf keys -list` shows the key. To start over with a new key, upgrade to replicas=0 first" $secret $read $create) }}
 {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Non-empty if a pod of the workload has started, and neither is being deleted. A pod that still waits for its Secret
+has no key. Takes the root context and the running workload. */}}
+{{- define "serf.hasRunningPod" -}}
+{{- $workload := index . 1 }}
+{{- $selector := $workload.spec.selector.matchLabels }}
+{{- if not $workload.metadata.deletionTimestamp }}
+{{- range (lookup "v1" "Pod" (index . 0).Release.Namespace "").items }}
+{{- $labels := .metadata.labels | default dict }}
+{{- $isSelected := deepEqual $labels (merge dict $selector $labels) }}
+{{- if and $isSelected (eq (toString (.status).phase) "Running") (not .metadata.deletionTimestamp) }}true{{ end }}
 {{- end }}
 {{- end }}
 {{- end }}
