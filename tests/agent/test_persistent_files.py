@@ -209,6 +209,7 @@ def test_a_file_size_limit_does_not_kill_the_agent(cluster, disk):
     agent = cluster.prepare(OURS, "limited", *disk.flags)
     agent.launcher = ["prlimit", f"--fsize={LIMIT_BYTES}"]
     agent.start()
+    agent.launcher = []
     for _ in range(LIMIT_BYTES // len("2026/01/01 00:00:00 [INFO] agent.ipc: Accepted client: ")):
         agent.members()
     assert agent.log_path.stat().st_size == LIMIT_BYTES
