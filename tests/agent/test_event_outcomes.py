@@ -116,6 +116,19 @@ def test_monitor_reports_the_events_that_it_was_too_slow_for(cluster, tmp_path):
     assert {record["reason"] for record in records() if record["event"] == "gap"} == {"slow-client"}
 
 
+def test_monitor_explains_a_gap_on_standard_error(cluster, tmp_path):
+    agent = member(cluster, "a", log_level="warn")
+    lines, errors = tmp_path / "stdout", tmp_path / "stderr"
+    with open(lines, "wb") as output, open(errors, "wb") as error_output, \
+            agent.background("monitor", "-log-level=err", stdout=output, stderr=error_output) as monitor:
+        wait_until(lambda: agent.cli("event", "-coalesce=false", "ready") and lines.read_text(), "the stream is open")
+        monitor.send_signal(signal.SIGSTOP)
+        flood(agent, FLOOD, b"x" * 400)
+        monitor.send_signal(signal.SIGCONT)
+        wait_until(lambda: "because this command fell behind" in errors.read_text(), "the gap is reported")
+    assert "gap" not in lines.read_text()
+
+
 def test_events_that_a_full_handler_queue_drops_are_a_finding(cluster, tmp_path):
     agent = member(cluster, "a", f"user:block=until [ -e {tmp_path}/go ]; do sleep 0.1; done", "user:flood=true",
                    log_level="warn", config={"leave_timeout": "1s"})

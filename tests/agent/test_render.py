@@ -3,6 +3,7 @@ programs that read them."""
 
 import http.server
 import json
+import os
 import re
 import shutil
 import signal
@@ -395,6 +396,19 @@ def test_sighup_rereads_the_template_and_keeps_it_if_the_new_one_is_invalid(agen
     names.write_text("{{each}}")
     render.process.send_signal(signal.SIGHUP)
     render.wait_log("keeping the old template")
+    agent.cli("tags", "-set=a=b")
+    render.wait("web-1 b")
+    assert render.stop() == 0
+
+
+def test_sighup_keeps_a_template_that_came_from_a_pipe(agent, tmp_path):
+    pipe = tmp_path / "template"
+    os.mkfifo(pipe)
+    render = Render(agent, pipe, tmp_path / "names")
+    pipe.write_text("{{each}}{{name}} {{tag.a}}{{end}}")
+    render.wait("web-1 ")
+    render.process.send_signal(signal.SIGHUP)
+    render.wait_log("is not a regular file")
     agent.cli("tags", "-set=a=b")
     render.wait("web-1 b")
     assert render.stop() == 0

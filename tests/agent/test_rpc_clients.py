@@ -285,3 +285,12 @@ def test_the_wildcard_address_listens_on_both_families(cluster):
     for address in ("127.0.0.1:7950", "[::1]:7950"):
         assert "contacting 1 nodes" in peer.join(address)
     assert wide.running
+
+
+def test_a_request_that_exceeds_the_buffer_of_the_socket_arrives_whole(cluster, tmp_path):
+    path = tmp_path / "rpc"
+    cluster.agent(OURS, "local", f"-rpc-addr=unix:{path}")
+    flag = f"-rpc-addr=unix:{path}"
+    done = run(OURS, "tags", flag, *(f"-delete={letter * 60_000}" for letter in "abcdefgh"), "-set=role=db")
+    assert done.returncode == 0, done.stderr
+    assert "role=db" in run(OURS, "members", flag).stdout

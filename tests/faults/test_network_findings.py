@@ -63,6 +63,16 @@ def test_blocked_tcp(cluster, network):
 
 
 @pytest.mark.slow
+def test_tcp_that_connects_but_carries_no_data(cluster, network):
+    first, second = grow(cluster, OURS, OURS)
+    network.drop(f"ip daddr {second.host} tcp dport 7946 tcp flags & psh == psh")
+    assert "are accepted, but get no answer" in wait_for(first, "tcp-blocked", second)
+    assert "another program answers on its TCP port" in " ".join(first.run("status").stdout.split())
+    network.heal()
+    wait_for_none([first, second])
+
+
+@pytest.mark.slow
 def test_a_serf_agent_that_rejects_inbound_tcp(cluster, network, hashicorp_serf):
     first, second = grow(cluster, OURS, SERF)
     network.drop(f"ip daddr {second.host} tcp dport 7946", verdict="reject with tcp reset")

@@ -127,6 +127,15 @@ TEST_F(where_nobody_listens_the_reason_is_given, set_up, tear_down)
                        "Unix syslog delivery error; no syslog daemon is listening on /no/such");
 }
 
+TEST_F(a_check_finds_out_whether_a_daemon_listens_and_sends_nothing, set_up, tear_down)
+{
+    assert_false(system_log_check(paths, &error));
+    assert_non_null(strstr(buffer_text(&error), "no syslog daemon is listening"));
+    listen_again(SOCK_DGRAM);
+    assert_true(system_log_check(paths, &error));
+    assert_string_equal(receive(listener), "");
+}
+
 TEST_F(a_system_log_that_is_restarted_is_found_again, set_up, tear_down)
 {
     listen_again(SOCK_DGRAM);
