@@ -98,7 +98,7 @@ WITHOUT_A_KEY = {
     "the pod waits for its Secret": lambda workload, pod: pod["status"].update(phase="Pending"),
     "the pod is terminating": lambda workload, pod: pod["metadata"].update(DELETING),
     "the release is being uninstalled": lambda workload, pod: workload["metadata"].update(DELETING),
-    "the pod is another release's": lambda workload, pod: pod["metadata"]["labels"].update({"app.kubernetes.io/instance": "other"})}
+    "the pod is another release's": lambda workload, pod: pod["metadata"]["labels"].update({"app.kubernetes.io/instance": "b"})}
 
 
 @pytest.mark.parametrize("situation", WITHOUT_A_KEY)
