@@ -57,6 +57,7 @@ class Scale:
     form: int = 100
     form_runs: int = 2
     form_ours: int = 500
+    form_ours_runs: int = 7
     form_reference: int = 200
     thousands: tuple = ((1_000, 25),)  # agents, and the seconds that they may take
     thousand_runs: int = 3
@@ -85,6 +86,7 @@ class Scale:
     deploys: int = 3
     render_machines: tuple = (20, 200)
     traffic_seconds: float = 360
+    departed: int = 1_000
     simulated_members: int = 500
     monthly_seconds: float = 180
     failover_machines: int = 12
@@ -109,7 +111,7 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               failover_rounds=1, failover_crashes=1, request_machines=3, request_faults=1,
               request_runs=2, drains=3, deploy_instances=(4,), deploys=1, monthly_seconds=5,
               render_machines=(20,),
-              traffic_seconds=5, simulated_members=30)
+              form_ours_runs=2, traffic_seconds=5, departed=100, simulated_members=30)
 
 
 def median_of_both(bench, runs, measure):
@@ -475,9 +477,12 @@ def form_rows(bench):
     yield Row(f"{scale.form_reference} agents until all know all",
               *[agreed or scale.form_cutoff for agreed in both], "s", ratio=1,
               ours_cut=both[0] is None, reference_cut=both[1] is None)
-    many = form(bench, ours, scale.form_ours, scale.form_cutoff)[0]
-    yield Row(f"{scale.form_ours} agents until all know all", many or scale.form_cutoff, None, "s",
-              limit=30, ours_cut=many is None)
+    many = [form(bench, ours, scale.form_ours, scale.form_cutoff)[0]
+            for _ in range(scale.form_ours_runs)]
+    yield median_row(f"{scale.form_ours} agents until all know all",
+                     [each or scale.form_cutoff for each in many], unit="s", limit=30,
+                     ours_cut=2 * many.count(None) >= len(many),
+                     note=spread(many, scale.form_cutoff))
 
 
 def thousand_rows(bench):
