@@ -1,6 +1,7 @@
 """A proxy and its agent on a disk that is full, read-only or stalled. The proxy is judged by who answers its requests."""
 
 import contextlib
+import json
 import shutil
 
 import pytest
@@ -86,6 +87,11 @@ def wait_report(site, text):
     site.webs[0].must("sudo serf services web-proxy")
 
 
+def proxy_failures(site):
+    return [entry for entry in json.loads(past_findings(site.lb))["history"]
+            if (entry["event"], entry["name"]) == ("finding-start", "proxy-failing")]
+
+
 def wait_saved(site, web):
     site.lb.wait(f"test ! -e {COPY} && grep 'server {web.name}:' {STATE}/web.cfg")
     site.lb.wait("! sudo serf status -format=json | grep -E 'proxy-unsaved|socket-missing'")
@@ -149,6 +155,7 @@ def frozen(disk):
 
 def test_a_proxy_on_a_stalled_disk_keeps_serving_and_is_reported_as_stale(site, state_disk):
     site.lb.wait(f"sudo serf services web-proxy && ! ls {STATE}/.*-run")
+    at_boot = proxy_failures(site)  # The first check can run before HAProxy has started.
     with no_request_fails():
         with frozen(state_disk):
             site.webs[1].must("sudo serf maint -disable")
@@ -157,7 +164,7 @@ def test_a_proxy_on_a_stalled_disk_keeps_serving_and_is_reported_as_stale(site, 
             wait_report(site, "web-proxy on lb-1 has a stale list of servers")
         wait_answering(site, *site.webs)
         wait_status(site.webs[0], 0)
-    assert '"proxy-failing"' not in past_findings(site.lb)
+    assert proxy_failures(site) == at_boot
 
 
 def test_an_haproxy_from_the_last_release_follows_on_a_full_disk_after_the_upgrade_and_survives_a_rollback(site, state_disk):
