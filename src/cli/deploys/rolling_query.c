@@ -324,7 +324,7 @@ static void finish_turns(struct driver *driver)
 {
     size_t running = 0;
     for (size_t i = 0; i < driver->queried_count; i++) {
-        struct rollout_instance *instance = driver->queried[i];
+        const struct rollout_instance *instance = driver->queried[i];
         if (instance_is_in_turn(instance))
             driver->queried[running++] = instance;
         else if (instance->phase != TURN_PENDING || !instance_is_alive(instance))
