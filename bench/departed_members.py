@@ -8,7 +8,7 @@ import time
 from collections import Counter
 
 from clusters import Cluster
-from traffic import PEER_PORT, address_of, exchange
+from traffic import PEER_PORT, Traffic, address_of, exchange
 import protocol  # type: ignore
 
 SUFFIX_LETTERS = "bcdfghjklmnpqrstvwxz2456789"  # Kubernetes draws the names of pods from these.
@@ -25,6 +25,12 @@ def pod_names(count: int) -> list[str]:
 
 
 def add(cluster: Cluster, count: int) -> None:
+    """Their addresses answer pings meanwhile, or the first agents would declare some of them failed before they leave."""
+    with Traffic("peers", PEER_PORT):
+        join_and_leave(cluster, count)
+
+
+def join_and_leave(cluster: Cluster, count: int) -> None:
     """An agent merges the members before the intents, so the push/pull makes them `leaving`."""
     names = pod_names(count)
     nodes = [protocol.node_state(name, address_of(number), port=PEER_PORT) for number, name in enumerate(names)]
