@@ -176,7 +176,7 @@ release-check: ## check versions and upgrade notes, then run the last release's 
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests released
 
-bench: ## benchmark against HashiCorp Serf, in 50 to 90 minutes: make bench ROW=packets QUICK=1
+bench: ## benchmark against HashiCorp Serf, in 50 to 105 minutes: make bench ROW=packets QUICK=1
 	@tools/install-packages build cluster bench
 	@tools/unpack-serf
 	@bench/run $(if $(QUICK),--quick) $(if $(OUTPUT),--output $(OUTPUT)) $(ROW)
