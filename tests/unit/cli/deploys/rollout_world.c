@@ -100,7 +100,7 @@ bool world_next_member(const struct world *world, const struct machine *observer
     bool is_alone = observer && !machine_has_joined(observer);
     while (*position < world->count) {
         const struct machine *machine = &world->machines[(*position)++];
-        bool is_self = machine == observer;
+        bool is_self = observer && machine == observer;
         if (!is_self && (is_alone || machine->listed.presence == PRESENCE_GONE))
             continue;
         const struct world_tags *tags = is_self ? &machine->agent.tags : &machine->listed_tags;
