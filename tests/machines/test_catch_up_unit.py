@@ -169,10 +169,14 @@ def test_the_unit_goes_with_the_option(site, command):
 
 
 def test_no_release_script_starts_once_the_removal_has_begun(site):
+    """The handler is paused in its drain, which on a slow machine could otherwise end before the removal has begun."""
     _, new = site
-    set_up(new, CATCHING_UP)
-    new.wait("sudo serf maint | grep terminating")
-    set_up(new, f"service -remove {NAME}")
+    handler = "-f '^serf setup handle-deploy'"
+    new.must(f"sudo serf setup {CATCHING_UP} & "
+             f"until sudo serf maint | grep terminating; do sleep 0.1; done; sudo pkill -STOP {handler}; wait $!")
+    new.must(f"sudo serf setup service -remove {NAME} >removal & "
+             f"until grep Draining removal; do sleep 0.1; done; sudo pkill -CONT {handler}; wait $!")
+    new.wait(f"! pgrep {handler}")
     assert not attempts(new)
 
 
