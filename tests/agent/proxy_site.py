@@ -148,6 +148,16 @@ def write_certificate(directory):
 
 
 @contextlib.contextmanager
+def recipes_site(cluster, program):
+    """A site with all of the manual's recipes for this program."""
+    require_nft()
+    if not proxies.find(program):
+        pytest.skip(f"{program} is not installed")
+    with contextlib.ExitStack() as stack:
+        yield Site(cluster, [recipe for recipe in proxies.recipes() if recipe.program == program], stack)
+
+
+@contextlib.contextmanager
 def shipped_site(cluster, *protocols):
     """A site with the proxy of `serf setup proxy` on each version of HAProxy, for each of the protocols."""
     require_nft()

@@ -69,7 +69,7 @@ def a_machine_reboots(site):
 
 
 def a_good_release_is_deployed(site):
-    """Each drain lasts until the proxies have followed it. test_proxy_recipes.py has a rollout with the default time."""
+    """Each drain lasts until the proxies have followed it. test_proxy_recipe_rollouts.py uses the default time."""
     for agent, machine in zip(site.agents, site.machines):
         restart = f"until [ -e {machine.log}.drained ]; do sleep 0.1; done; {machine.restart_command}"
         agent.reload(event_handlers=[f"query:deploy-web={OURS.path} maint -rpc-addr={agent.rpc_address} -service=web -delay=0s "

@@ -15,8 +15,7 @@ import pytest
 
 import proxies
 from agents import OURS, run, timeout_after
-from namespace import require_nft
-from proxy_site import Site
+from proxy_site import recipes_site
 from steady_requests import request
 from web_machines import PORT, firewall
 
@@ -25,11 +24,8 @@ pytestmark = pytest.mark.unsanitized
 
 @pytest.fixture(name="site", params=["nginx", *(pytest.param(name, marks=pytest.mark.slow) for name in ("haproxy", "traefik"))])
 def _site(request, cluster):
-    require_nft()
-    if not proxies.find(request.param):
-        pytest.skip(f"{request.param} is not installed")
-    with contextlib.ExitStack() as stack:
-        yield Site(cluster, [recipe for recipe in proxies.recipes() if recipe.program == request.param], stack)
+    with recipes_site(cluster, request.param) as site:
+        yield site
 
 
 def test_no_request_fails_after_a_machine_has_died_or_a_service_has_crashed(site):
@@ -52,14 +48,6 @@ def test_no_request_fails_after_a_machine_has_died_or_a_service_has_crashed(site
             crashing.crash()
         site.wait_listed([survivor])
         site.wait_sent(15)
-
-
-@pytest.mark.slow
-def test_no_request_fails_in_a_rollout(site):
-    site.start(2)
-    with site.no_request_fails():
-        site.agent.cli("query", "-service=web", "-rolling", "-no-skip", "deploy", "v2")
-        site.wait_balanced(site.machines)
 
 
 @pytest.mark.slow
