@@ -115,9 +115,18 @@ def test_every_threaded_unit_test_exists():
 def test_a_data_race_fails_the_thread_sanitizer_stage(tree):
     (tree / "race.c").write_text("""
 #include <pthread.h>
-int shared;
-static void *add(void *unused) { shared++; return unused; }
-int main(void) { pthread_t t; pthread_create(&t, 0, add, 0); add(0); return pthread_join(t, 0); }
+int shared, added;
+static void *add(void *unused) { shared++; __atomic_store_n(&added, 1, __ATOMIC_RELAXED); return unused; }
+int main(void)
+{
+    pthread_t t;
+    pthread_create(&t, 0, add, 0);
+    /* Simultaneous accesses can go unnoticed. A relaxed flag separates them without synchronizing. */
+    while (!__atomic_load_n(&added, __ATOMIC_RELAXED))
+        continue;
+    add(0);
+    return pthread_join(t, 0);
+}
 """)
     lines = ["project('races', 'c')"]
     for number, path in enumerate(threads.THREADED):
