@@ -1,5 +1,6 @@
-"""Holds every proxy recipe of the manual to the promise of docs/load-balancers.md, with the real proxy. The files
-test_proxy_events.py, test_proxy_http.py and test_proxy_tcp.py have the further promises of `serf setup proxy`.
+"""Holds every proxy recipe of the manual to the promise of docs/load-balancers.md, with the real proxy. Rollouts are in
+test_proxy_recipe_rollouts.py. The files test_proxy_events.py, test_proxy_http.py and test_proxy_tcp.py have the further
+promises of `serf setup proxy`.
 
 All recipes of one program run side by side, in front of the same instances. These tests count failed requests;
 `make bench ROW=requests` measures how long requests take."""
