@@ -183,6 +183,18 @@ def test_a_reload_succeeds_only_if_a_new_worker_has_loaded_the_file(lb):
     set_up(lb)
 
 
+def test_a_reload_of_a_file_that_haproxy_refuses_fails_before_the_running_proxy_is_signaled(lb):
+    set_up(lb)
+    worker = lb.must(f"echo {WORKER}")
+    lb.must(f"sudo systemctl stop serf-proxy-render@web && echo misspelled | sudo tee -a {CONFIG}")
+    assert lb.run("sudo systemctl reload serf-proxy@web").returncode != 0
+    invocation = "_SYSTEMD_INVOCATION_ID=$(systemctl show --value -p InvocationID serf-proxy@web)"
+    assert lb.must(f"sudo journalctl --sync; sudo journalctl --output=cat {invocation}").count("unknown keyword 'misspelled'") == 1
+    assert lb.must(f"echo {WORKER}") == worker
+    lb.must("curl -f http://10.0.0.1/")
+    set_up(lb)
+
+
 def test_a_change_while_haproxy_starts_is_loaded(site, lb):
     set_up(lb)
     on_each(site.webs, lambda web: web.must("sudo serf maint -enable"))
