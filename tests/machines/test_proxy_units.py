@@ -189,7 +189,8 @@ def test_a_reload_of_a_file_that_haproxy_refuses_fails_before_the_running_proxy_
     lb.must(f"sudo systemctl stop serf-proxy-render@web && echo misspelled | sudo tee -a {CONFIG}")
     assert lb.run("sudo systemctl reload serf-proxy@web").returncode != 0
     invocation = "_SYSTEMD_INVOCATION_ID=$(systemctl show --value -p InvocationID serf-proxy@web)"
-    assert lb.must(f"sudo journalctl --sync; sudo journalctl --output=cat {invocation}").count("unknown keyword 'misspelled'") == 1
+    journal = lb.must(f"sudo journalctl --sync; sudo journalctl --output=cat {invocation}")
+    assert journal.count("unknown keyword 'misspelled'") == 1, "only the check reads the file"
     assert lb.must(f"echo {WORKER}") == worker
     lb.must("curl -f http://10.0.0.1/")
     set_up(lb)
