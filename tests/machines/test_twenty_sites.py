@@ -166,7 +166,9 @@ def test_every_site_and_job_returns_after_a_reboot_of_the_full_machine(sites):
     sites.lb.power_off()
     sites.lb.boot()
     sites.lb.wait(f"test $(sudo serf status | grep -c 'running on .*; 2 on standby') = {len(JOBS)}")
-    sites.lb.must("sudo serf wait -service=caddy")
+    # A service that is still starting is no finding, so the status alone doesn't show that it has returned.
+    for service in ("caddy", *(f"{name}-proxy" for name in SITES)):
+        sites.lb.must(f"sudo serf wait -service={service}")
     wait_status(sites.lb, 0)
     with sites.visitors() as requests:
         wait_answers(requests, sites.answers(*sites.machines))
