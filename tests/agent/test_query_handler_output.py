@@ -89,10 +89,11 @@ def test_a_rollout_says_that_the_output_was_truncated(cluster, words):
     assert done.returncode == 1 and "'a' was truncated" in done.stderr and "truncated" not in done.stdout
 
 
-def test_the_last_release_sends_the_same_lines_and_its_truncation_is_noticed(cluster):
+@pytest.mark.slow
+def test_a_release_without_the_marker_sends_the_same_lines_and_its_truncation_is_noticed(cluster):
     handler = "-event-handler=query:q=seq 500"
     agent = cluster.agent(OURS, "a", handler)
-    cluster.grow(previous_release(), "b", handler, join=[agent])
+    cluster.grow(previous_release("ffb15b1"), "b", handler, join=[agent])
     answer = ask(agent, "q")
     assert sorted(answer["Truncated"]) == ["a", "b"] and answer["Statuses"]["a"] == answer["Statuses"]["b"]
 

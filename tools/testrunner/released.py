@@ -29,15 +29,15 @@ NOT_OF_THE_PROGRAM = ("tests/lint/*", *(f"*/test_{name}.py" for name in """
     accepted_differences alerts assertions base_and_chart build_flags build_released chart* compose dependencies dist
     dockerfile image* install* manifests mechanisms mutate other_systems protocol_pages publishing real_* release
     release_archive release_arm* release_check release_files released_* run_fuzzers run_tests* scenarios simulator
-    tarball_script upgrades walkthrough written_settings""".split()))
+    tarball_script upgrade_script upgrades walkthrough written_settings""".split()))
 # In this file, only the tests with this fixture install a package. The others compare it with the source, or run make.
 PACKAGE_TESTS, INSTALLING_FIXTURE = "tests/packaging/test_packages.py", "debian"
 EARLIER_PROGRAM = "program of the release before the last"
 EARLIER_PACKAGES = "packages of the release before the last"
 MANIFESTS = ("kubernetes", "packaging/serf.rules.yml")
 OF_THE_MANIFESTS = tuple(f"*/test_{name}.py" for name in """
-    alerts base_and_chart chart* manifests monitoring prometheus_alerts sidecar sidecar_sharing third_party_chart
-    upgrades""".split())
+    alerts base_and_chart chart* manifests monitoring prometheus_alerts sidecar sidecar_keyring sidecar_policies
+    sidecar_sharing third_party_chart upgrades""".split())
 # These tests fail for any later version, because they compare its number or its complete list of symbols.
 OF_THAT_VERSION = ("test_what_is_installed_is_what_pkg_config_says", "test_the_library_shows_its_own_names_only",
                    "test_a_meson_subproject_provides_the_library_and_nothing_else")

@@ -236,6 +236,25 @@ static const char text_ffb15b1[] =
     "# event-ran: 2 1810287043 4261170317\n"
     "# event-ran: 2 1810287043 700402498\n";
 
+static const char text_de4d365[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# seed: peer-one 127.66.31.2:7946 127.66.31.2:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3863293686694487547 2091599508 1798986311 1798986311 1\n"
+    "query-clock: 1\n"
+    "clock: 1\n"
+    "# event-due: 1 723303433\n"
+    "# event-sent: 1 723303433 4076414715\n"
+    "# event-ran: 1 723303433 2620638790\n"
+    "# event-done: 1 723303433\n"
+    "event-clock: 1\n"
+    "# event-due: 2 1810287043\n"
+    "# event-sent: 2 1810287043 914679898\n"
+    "# event-ran: 2 1810287043 2620638790\n"
+    "# event-ran: 2 1810287043 4261170317\n"
+    "# event-ran: 2 1810287043 700402498\n";
+
 static const struct released_snapshot releases[] = {
     {text_d6be942, 3, 1, 1, 1, 0},
     {text_a73f681, 3, 1, 2, 1, 0},
@@ -250,6 +269,7 @@ static const struct released_snapshot releases[] = {
     {text_48fa0e0, 2, 0, 1, 1, UINT64_C(3862803995613753875)},
     {text_c7011ec, 2, 0, 1, 1, UINT64_C(3862994573685809255)},
     {text_ffb15b1, 2, 0, 1, 1, UINT64_C(3863109874317668153)},
+    {text_de4d365, 2, 0, 1, 1, UINT64_C(3863293686694487547)},
 };
 
 static void assert_holds(struct network *network, const struct buffer *file,
