@@ -51,6 +51,7 @@ check: ## unit tests, simulations and a tour with real agents; needs no privileg
 
 test: ## adds every feature, with real agents
 	@tools/install-packages $(test_packages)
+	@tools/install-node-packages --optional
 	@tools/unpack-serf
 	@tools/unpack-haproxy
 	@$(PYTHON) tools/run-tests $(if $(filter-out 0,$(AFTER_CHECK)),after-check)
@@ -128,11 +129,13 @@ format: ## format the C files with clang-format 19
 
 lint: ## check formatting, the project's own rules and the documentation, and run the linters
 	@tools/install-packages build cluster lint
+	@tools/install-node-packages
 	@tools/install-kubernetes-tools --optional actionlint
 	@$(PYTHON) tools/run-tests lint
 
 test-packaging: ## test the static release, `make install`, the manifests, the charts and the project's tools
 	@tools/install-packages $(test_packages) install-test
+	@tools/install-node-packages --optional
 	@tools/unpack-serf
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests packaging
@@ -148,12 +151,14 @@ test-asan: ## the unit tests and real agents under the address, undefined behavi
 
 test-ci: ## what CI adds to `make test`: lint, packaging, machines and a short list under sanitizers; needs root
 	@tools/install-packages $(test_packages) lint install-test package machine
+	@tools/install-node-packages
 	@tools/unpack-serf
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests ci
 
 test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; over four hours
 	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
+	@tools/install-node-packages
 	@tools/unpack-serf
 	@tools/unpack-haproxy
 	@tools/unpack-haproxy experimental
@@ -165,12 +170,14 @@ test-all: ## also test packages, images, ARM, a real Kubernetes and the last rel
 
 coverage: ## the lines of each module that `make test` executes, or some tests: make coverage ONLY=unit
 	@tools/install-packages $(test_packages) coverage
+	@tools/install-node-packages --optional
 	@tools/unpack-serf
 	@tools/unpack-haproxy
 	@$(PYTHON) tools/measure-coverage $(ONLY)
 
 release-check: ## check versions and upgrade notes, then run the last release's tests on this build
 	@tools/install-packages $(test_packages) install-test package machine
+	@tools/install-node-packages --optional
 	@tools/unpack-serf
 	@tools/release-check
 	@tools/install-kubernetes-tools --optional
@@ -178,6 +185,7 @@ release-check: ## check versions and upgrade notes, then run the last release's 
 
 bench: ## benchmark against HashiCorp Serf, in 50 to 105 minutes: make bench ROW=packets QUICK=1
 	@tools/install-packages build cluster bench
+	@tools/install-node-packages --optional
 	@tools/unpack-serf
 	@bench/run $(if $(QUICK),--quick) $(if $(OUTPUT),--output $(OUTPUT)) $(ROW)
 

@@ -1,5 +1,6 @@
 """Tests of what `make test` installs, and of the tools that install it. apt, sudo and npm are fakes here."""
 
+import json
 import os
 import pty
 import re
@@ -15,8 +16,8 @@ from testrunner import suites
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = [line.split()[:3] for line in (ROOT / "tools/packages.txt").read_text("utf-8").splitlines()
             if not line.startswith("#")]
-BASIC_PROGRAMS = ("awk", "cat", "chmod", "cut", "dirname", "env", "grep", "head", "ln", "mkdir", "mktemp", "rm", "sed", "sh",
-                  "sleep", "tail", "tee", "true")
+BASIC_PROGRAMS = ("awk", "cat", "chmod", "cksum", "cp", "cut", "dirname", "env", "grep", "head", "ln", "mkdir", "mktemp",
+                  "rm", "sed", "sh", "sleep", "tail", "tee", "true")
 APT_SUMMARY = """0 upgraded, 31 newly installed, 0 to remove and 2 not upgraded.
 Need to get 9,120 kB/12.5 MB of archives.
 After this operation, 48.0 MB of additional disk space will be used."""
@@ -312,3 +313,39 @@ def test_a_failed_download_is_tried_again_and_a_finished_one_is_not(install_tool
     assert "Installing the Kubernetes schemas" in install_tools("kubectl", "schemas")[0].stdout
     done, tools = install_tools("kubectl", "schemas")
     assert (done.returncode, done.stdout, tools) == (0, "", {"kubectl", "node_modules"})
+
+
+# --- tools/install-node-packages ---
+
+
+@pytest.fixture
+def install_node_packages(programs, tmp_path):
+    """Runs the tool in an empty tree."""
+    shutil.copytree(ROOT / "tools/node", tmp_path / "tools/node")
+    for name in ("install-node-packages", "npm"):
+        shutil.copy(ROOT / "tools" / name, tmp_path / "tools")
+    return lambda *arguments: subprocess.run([tmp_path / "tools/install-node-packages", *arguments], capture_output=True,
+                                             text=True, check=False, env={"PATH": programs.path})
+
+
+def test_npm_packages_are_installed_again_only_after_a_failure_or_a_change(install_node_packages, programs, tmp_path):
+    programs("npm", 'mkdir -p "$3/node_modules"; exit 1')
+    assert install_node_packages().returncode == 1
+    assert install_node_packages("--optional").returncode == 0
+    programs("npm", 'mkdir -p "$3/node_modules"')
+    assert "Installing" in install_node_packages().stdout
+    assert not install_node_packages().stdout
+    (tmp_path / "tools/node/package-lock.json").write_text("{}", "utf-8")
+    assert "Installing" in install_node_packages().stdout
+
+
+def test_corepack_stands_in_for_a_missing_npm(install_node_packages, programs):
+    programs("node")
+    programs("corepack", 'mkdir "$4/node_modules"')
+    done = install_node_packages()
+    assert done.returncode == 0, done.stderr
+
+
+def test_every_npm_package_is_pinned_by_its_checksum_and_not_to_a_registry():
+    packages = json.loads((ROOT / "tools/node/package-lock.json").read_bytes())["packages"]
+    assert not [name for name, entry in packages.items() if name and ("resolved" in entry or "integrity" not in entry)]

@@ -1,0 +1,5 @@
+// ESLint's recommended rules. This file is CommonJS, so that NODE_PATH can lead it to build/node.
+const js = require("@eslint/js");
+const globals = require("globals");
+
+module.exports = [js.configs.recommended, { languageOptions: { ecmaVersion: 2022, globals: globals.node } }];
