@@ -105,7 +105,8 @@ def test_the_core_asks_the_system_for_nothing():
     system = re.compile(r"#\s*include\s+<(time\.h|sys/(?!types)\w+\.h|unistd\.h|pthread\.h|"
                         r"netinet/\w+\.h|arpa/\w+\.h|fcntl\.h|poll\.h|signal\.h)>")
     found = []
-    for path in source_files("src/model/*.[ch]", "src/wire/**/*.[ch]", "src/swim/**/*.[ch]", "src/serf/**/*.[ch]"):
+    for path in source_files("src/model/*.[ch]", "src/election/*.[ch]", "src/wire/**/*.[ch]", "src/swim/**/*.[ch]",
+                             "src/serf/**/*.[ch]"):
         text = read(path)
         found += [f"{where(path, text, match.start())}: {match[1]}"
                   for match in system.finditer(text)]

@@ -60,7 +60,7 @@ static void send_claim(struct job_claim *claim, uint64_t deadline)
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!claim->has_vote)
         claim->has_vote =
-            job_lease_reclaim(claim->lease, claim->client, time_until(deadline), &error);
+            lease_client_reclaim(claim->lease, claim->client, time_until(deadline), &error);
     if (claim->has_vote)
         claim->has_tag =
             job_tag_send(claim->client, claim->tag, running(claim), time_until(deadline), &error);

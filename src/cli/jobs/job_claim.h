@@ -7,8 +7,8 @@
 #ifndef CLI_JOB_CLAIM_H
 #define CLI_JOB_CLAIM_H
 
-#include "job_lease.h"
 #include "job_tags.h"
+#include "lease_client.h"
 
 /* Sets the tag for as long as the connection lasts, or removes it for JOB_ROLE_NONE. Returns false
  * with the reason in `error`. */

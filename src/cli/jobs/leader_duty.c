@@ -13,8 +13,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define BACKOFF_MIN_NS NANOSECONDS_PER_S
-#define BACKOFF_MAX_NS (30 * NANOSECONDS_PER_S) /* a run this long also resets the backoff */
 /* How long "not-first" waits for the command of "first" to finish. */
 #define HANDLER_GRACE_NS NANOSECONDS_PER_S
 #define KILL_WAIT_NS     NANOSECONDS_PER_S
@@ -66,10 +64,7 @@ static void end_handler(struct leader_duty *duty, uint64_t grace)
 static void schedule_restart(struct leader_duty *duty, bool failed, uint64_t run_time)
 {
     uint64_t now = loop_now();
-    if (duty->backoff == 0 || run_time >= BACKOFF_MAX_NS)
-        duty->backoff = BACKOFF_MIN_NS;
-    else
-        duty->backoff = 2 * duty->backoff < BACKOFF_MAX_NS ? 2 * duty->backoff : BACKOFF_MAX_NS;
+    duty->backoff = job_restart_backoff(duty->backoff, run_time);
     duty->restart_at = now + duty->backoff;
     bool was_failing = duty->health.is_failing;
     job_health_exited(&duty->health, failed, run_time, now);

@@ -20,27 +20,22 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define HEARTBEAT_NS     (500 * NANOSECONDS_PER_MS)
 #define HANDOVER_POLL_NS (200 * NANOSECONDS_PER_MS)
-/* Shorter than the cluster needs to declare a silent agent failed. */
-#define AGENT_SILENCE_NS (3 * NANOSECONDS_PER_S)
 /* An agent without held tags responds only when it has broadcast the change, or after 5 seconds. */
 #define TAG_TIMEOUT_NS   (10 * NANOSECONDS_PER_S)
 #define LEASE_TIMEOUT_NS (LEASE_ROUND_NS + AGENT_SILENCE_NS)
-/* A successor sees new tags once their event is delivered, which takes up to 3 seconds. */
-#define HANDOVER_MAX_NS (4 * NANOSECONDS_PER_S)
-#define REFETCH_NS      (30 * NANOSECONDS_PER_S) /* Serf agents drop records without telling */
-/* How long a leader waits for the previous runner or its lease before it says so. */
-#define PENDING_WARNING_NS (15 * NANOSECONDS_PER_S)
+#define REFETCH_NS       (30 * NANOSECONDS_PER_S) /* Serf agents drop records without telling */
 
 enum { RECONNECT_INTERVAL_MS = 200, REASON_SIZE_MAX = 2048 };
 
 struct watch {
     const struct client_options *options;
+    const struct member_selection *selection;
     struct election *election;
     struct leader_duty *duty;
     struct agent_outage outage;
@@ -104,6 +99,42 @@ static uint64_t within_lease(const struct watch *watch, uint64_t timeout)
     return is_limited && limit - now < timeout ? limit - now : timeout;
 }
 
+/* --- the election --- */
+
+/* Returns false if memory runs out. */
+static bool observe_members(struct watch *watch)
+{
+    const struct member_list *list = &watch->view.list;
+    struct election_member *members = calloc(list->count + 1, sizeof *members);
+    if (!members)
+        return false;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct rpc_member *member = &list->members[i];
+        members[i].name = member->name;
+        members[i].is_alive = member_is_alive(member);
+        members[i].is_selected =
+            members[i].is_alive && member_selection_matches(watch->selection, member);
+        if (watch->election->tag)
+            member_find_tag(member, span_text(watch->election->tag), &members[i].value);
+    }
+    const struct election_view view = {span_text(watch->view.name), members, list->count};
+    election_observe(watch->election, &view, loop_now());
+    free(members);
+    return true;
+}
+
+static enum election_result hold_election(struct watch *watch, bool eligible)
+{
+    const struct election_input input = {.state = watch->view.state,
+                                         .alive = watch->view.alive,
+                                         .eligible = eligible,
+                                         .has_lease =
+                                             job_lease_is_valid(&watch->lease, loop_now())};
+    if (input.state != MEMBER_LIST_NOT_JOINED && !observe_members(watch))
+        election_interrupt(watch->election);
+    return election_decide(watch->election, &input, loop_now());
+}
+
 /* --- the job's tag --- */
 
 /* Sets the tag, or removes it for JOB_ROLE_NONE. */
@@ -132,29 +163,19 @@ static bool is_tag_lost(const struct watch *watch)
     return self && !member_find_tag(self, span_text(watch->election->tag), &value);
 }
 
-static bool is_overdue(const struct election *election)
-{
-    return loop_now() - election->chosen_at >= election->delay + PENDING_WARNING_NS;
-}
-
 static struct job_state own_state(const struct watch *watch, bool is_chosen)
 {
-    const struct leader_duty *duty = watch->duty;
     const struct rpc_member *self = own_member(watch);
-    struct job_state state = {.role = JOB_ROLE_CANDIDATE,
-                              .stop_seconds = watch->claim.stop_seconds};
-    if (is_chosen || is_leading(watch))
-        state.role = JOB_ROLE_RUNNER;
-    else if (watch->election->quarantine_until != 0 || job_lease_is_cut_off(&watch->lease))
-        state.role = JOB_ROLE_STOPPED;
-    if (state.role == JOB_ROLE_RUNNER && watch->short_claims)
-        return state;
-    state.is_waiting = is_chosen && !is_leading(watch) && is_overdue(watch->election);
-    if (duty->health.is_failing || duty->is_stuck)
-        state.condition = JOB_FAILING;
-    else if (self && member_health_of(self).state == HEALTH_MAINTENANCE)
-        state.condition = JOB_DRAINED;
-    return state;
+    const struct candidacy candidacy = {
+        .stop_seconds = watch->claim.stop_seconds,
+        .is_chosen = is_chosen,
+        .is_running = is_leading(watch),
+        .is_cut_off = job_lease_is_cut_off(&watch->lease, loop_now()),
+        .is_failing = watch->duty->health.is_failing || watch->duty->is_stuck,
+        .is_drained = self && member_health_of(self).state == HEALTH_MAINTENANCE,
+        .short_claims = watch->short_claims,
+    };
+    return election_own_state(watch->election, &candidacy, loop_now());
 }
 
 /* Returns false if the connection is lost. A member that cannot publish its state is no candidate:
@@ -194,7 +215,7 @@ static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
  * just vanished would make them wait for the stop timeout. */
 static void hand_over(struct watch *watch)
 {
-    if (!job_lease_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, IGNORED_ERROR))
+    if (!lease_client_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, IGNORED_ERROR))
         return;
     uint64_t deadline = loop_now() + HANDOVER_MAX_NS;
     bool may_have_rivals = watch->election->rivals > 0 || !watch->election->has_history;
@@ -205,8 +226,8 @@ static void hand_over(struct watch *watch)
         watch->view.stale = true;
         if (!agent_view_refresh(&watch->view, watch->client, AGENT_SILENCE_NS, IGNORED_ERROR))
             return;
-        election_update(watch->election, &watch->view, false, loop_now());
-        waiting = watch->election->claims.count == 0 && watch->election->rivals > 0;
+        hold_election(watch, false);
+        waiting = election_awaits_successor(watch->election);
     }
     send_tag(watch, (struct job_state){0}, IGNORED_ERROR);
 }
@@ -217,8 +238,9 @@ static void explain_waiting(struct watch *watch, bool pending)
 {
     const struct election *election = watch->election;
     bool not_joined = watch->view.state == MEMBER_LIST_NOT_JOINED;
-    bool blocked = pending && election->claims.count > 0 && is_overdue(election);
-    bool cut_off = job_lease_is_cut_off(&watch->lease);
+    bool blocked =
+        pending && election->claims.count > 0 && election_is_overdue(election, loop_now());
+    bool cut_off = job_lease_is_cut_off(&watch->lease, loop_now());
     bool denied = pending && watch->lease.last_result == LEASE_DENIED;
     if (not_joined && !watch->said_not_joined)
         advise("this member is not first until its agent has joined the cluster");
@@ -240,7 +262,7 @@ static void explain_waiting(struct watch *watch, bool pending)
 static void explain_standby(struct watch *watch)
 {
     BUFFER(reason, REASON_SIZE_MAX);
-    standby_reason(&reason, watch->election, &watch->view);
+    standby_reason(&reason, watch->election, watch->selection, &watch->view);
     if (reason.size > 0 && strcmp(buffer_text(&reason), watch->said_reason) != 0)
         advise("%s", buffer_text(&reason));
     snprintf(watch->said_reason, sizeof watch->said_reason, "%s", buffer_text(&reason));
@@ -263,7 +285,7 @@ static void warn_if_no_majority(struct watch *watch)
 /* Comes before each request to the agent, because that may block. */
 static void stop_if_due(struct watch *watch)
 {
-    if (is_leading(watch) && (is_exiting() || !job_lease_permits(&watch->lease)))
+    if (is_leading(watch) && (is_exiting() || !job_lease_permits(&watch->lease, loop_now())))
         leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
 }
 
@@ -276,15 +298,15 @@ static bool act(struct watch *watch, enum election_result result, struct buffer 
     if (result == ELECTION_LOST)
         leader_duty_update(duty, LEADERSHIP_NOT_FIRST);
     stop_if_due(watch);
-    if (!job_lease_update(&watch->lease, watch->client, may_start || is_leading(watch),
-                          within_lease(watch, LEASE_TIMEOUT_NS), error))
+    if (!lease_client_update(&watch->lease, watch->client, may_start || is_leading(watch),
+                             within_lease(watch, LEASE_TIMEOUT_NS), error))
         return false;
     stop_if_due(watch);
-    may_start = may_start && job_lease_permits(&watch->lease) && !is_exiting();
+    may_start = may_start && job_lease_permits(&watch->lease, loop_now()) && !is_exiting();
     leader_duty_update(duty, may_start ? LEADERSHIP_FIRST : duty->reported);
     stop_if_due(watch);
     return is_leading(watch) ||
-           job_lease_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, error);
+           lease_client_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, error);
 }
 
 /* Holds the election once and acts on it. Returns false if the connection is lost. */
@@ -303,10 +325,8 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
     bool has_tag = watch->published.role != JOB_ROLE_NONE;
     if (has_job && !has_tag && !watch->refused)
         return publish(watch, false, error); /* the next step sees it in the list */
-    bool eligible = (!has_job || has_tag) && !job_lease_is_cut_off(&watch->lease);
-    watch->election->has_lease = job_lease_is_valid(&watch->lease);
-    enum election_result result =
-        election_update(watch->election, &watch->view, eligible, loop_now());
+    bool eligible = (!has_job || has_tag) && !job_lease_is_cut_off(&watch->lease, loop_now());
+    enum election_result result = hold_election(watch, eligible);
     if (should_exit(watch))
         return true;
     if (!act(watch, result, error))
@@ -322,7 +342,7 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
 static bool wait_for_step(struct watch *watch, bool pending, struct buffer *error)
 {
     uint64_t soon = loop_now() + HANDOVER_POLL_NS;
-    uint64_t late = pending ? soon : loop_now() + HEARTBEAT_NS;
+    uint64_t late = pending ? soon : loop_now() + RUNNER_HEARTBEAT_NS;
     for (uint64_t until; (!is_exiting() || watch->duty->is_stuck) &&
                          loop_now() < (until = watch->view.stale ? soon : late);)
         if (!client_wait(watch->client, until, error))
@@ -334,7 +354,7 @@ static bool wait_for_step(struct watch *watch, bool pending, struct buffer *erro
 static bool follow(struct watch *watch, struct buffer *error)
 {
     bool pending = false;
-    job_lease_check_agent(&watch->lease, watch->options, AGENT_SILENCE_NS);
+    lease_client_check_agent(&watch->lease, watch->options, AGENT_SILENCE_NS);
     if (!agent_view_subscribe(&watch->view, watch->client, AGENT_SILENCE_NS, error))
         return false;
     while (!should_exit(watch))
@@ -504,9 +524,11 @@ static int run_in_worker(struct watch *watch)
 }
 
 int leader_watch(const struct client_options *client, int64_t agent_timeout,
-                 struct election *election, struct leader_duty *duty)
+                 const struct member_selection *selection, struct election *election,
+                 struct leader_duty *duty)
 {
     struct watch watch = {.options = client,
+                          .selection = selection,
                           .election = election,
                           .duty = duty,
                           .outage = {.timeout = agent_timeout}};
@@ -516,8 +538,7 @@ int leader_watch(const struct client_options *client, int64_t agent_timeout,
         .options = client,
         .lease = &watch.lease,
         .tag = election->tag,
-        .stop_seconds =
-            (uint32_t)((duty->stop_timeout + NANOSECONDS_PER_S - 1) / NANOSECONDS_PER_S),
+        .stop_seconds = election_stop_seconds(duty->stop_timeout),
     };
     duty->while_stopping = restore_claim;
     duty->context = &watch;

@@ -5,11 +5,13 @@
 
 #include "election.h"
 #include "leader_duty.h"
+#include "member_selection.h"
 
 /* Runs until a signal arrives, the output fails or `agent_timeout` expires, and gives up the lead
  * before it returns the exit status. With a job, it forks and returns in both processes. It sets
  * the callback of `duty` itself. */
 int leader_watch(const struct client_options *client, int64_t agent_timeout,
-                 struct election *election, struct leader_duty *duty);
+                 const struct member_selection *selection, struct election *election,
+                 struct leader_duty *duty);
 
 #endif

@@ -49,20 +49,19 @@ static void explain_quorum(struct buffer *out, uint64_t quorum, const struct age
                       "-alive requires %" PRIu64 " members, but the agent sees %zu", quorum, alive);
 }
 
-static void explain_rival(struct buffer *out, const struct election *election,
-                          const struct rpc_member *self)
+static void explain_rival(struct buffer *out, const struct election *election)
 {
     if (election->claims.count > 0)
         buffer_printf(out, "%s has the job", election->claims.pairs[0].key);
     else if (election->quarantine_until != 0)
         buffer_append_text(out, "waiting to see which member took over while the agent hung");
-    else if (election->leader && election->leader != self)
+    else if (election->leader.size > 0 && !election->leads)
         buffer_printf(out, "waiting for %.*s, the preferred candidate, to claim the job",
-                      SPAN_PRINT(election->leader->name));
+                      SPAN_PRINT(election->leader));
 }
 
 void standby_reason(struct buffer *out, const struct election *election,
-                    const struct agent_view *view)
+                    const struct member_selection *selection, const struct agent_view *view)
 {
     size_t position = member_list_find(&view->list, span_text(view->name));
     if (election->chosen || view->state == MEMBER_LIST_NOT_JOINED || position == view->list.count)
@@ -72,9 +71,9 @@ void standby_reason(struct buffer *out, const struct election *election,
         buffer_append_text(next_condition(out), "its agent is leaving the cluster");
         return;
     }
-    explain_tags(out, election->selection, self);
-    explain_service(out, election->selection->service, self);
+    explain_tags(out, selection, self);
+    explain_service(out, selection->service, self);
     explain_quorum(out, election->quorum, view);
     if (out->size == 0 && election->tag)
-        explain_rival(out, election, self);
+        explain_rival(out, election);
 }

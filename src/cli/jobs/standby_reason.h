@@ -3,12 +3,14 @@
 #ifndef CLI_STANDBY_REASON_H
 #define CLI_STANDBY_REASON_H
 
+#include "agent_view.h"
 #include "election.h"
+#include "member_selection.h"
 
 /* Fills the empty buffer `out` with the conditions that the agent's own member does not meet, or
  * else with the member that has the job. It stays empty if this member is chosen, or its agent has
- * not joined. `view` must be that of the last election_update. */
+ * not joined. `view` must be that of the last election_observe. */
 void standby_reason(struct buffer *out, const struct election *election,
-                    const struct agent_view *view);
+                    const struct member_selection *selection, const struct agent_view *view);
 
 #endif

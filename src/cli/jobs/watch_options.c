@@ -8,8 +8,8 @@ struct watch_options watch_options_default(void)
     return (struct watch_options){.format = "text",
                                   .agent_timeout = AGENT_TIMEOUT_NONE,
                                   .alive = 1,
-                                  .delay = 2 * NANOSECONDS_PER_S,
-                                  .stop_timeout = 5 * NANOSECONDS_PER_S};
+                                  .delay = ELECTION_DELAY_DEFAULT_NS,
+                                  .stop_timeout = STOP_TIMEOUT_DEFAULT_NS};
 }
 
 const char *watch_options_check_ranges(const struct watch_options *options)
@@ -36,7 +36,6 @@ int watch_leader(const struct watch_options *options, struct span filters)
     election_job_tag(options->key, options->service, filters, tag);
     SCOPED(election_fini)
     struct election election = {
-        .selection = &selection,
         .key = options->key,
         .tag = options->run ? tag : NULL,
         .quorum = (uint64_t)options->alive,
@@ -50,5 +49,5 @@ int watch_leader(const struct watch_options *options, struct span filters)
         .stop_timeout = (uint64_t)options->stop_timeout,
         .handler = {.option = "-exec", .timeout = options->command_timeout},
     };
-    return leader_watch(&options->client, options->agent_timeout, &election, &duty);
+    return leader_watch(&options->client, options->agent_timeout, &selection, &election, &duty);
 }

@@ -5,6 +5,7 @@
 #include "leader_watch.h"
 
 #include "agent_outage.h"
+#include "agent_view.h"
 #include "job_lease.h"
 #include "later_clock.h"
 
@@ -132,12 +133,12 @@ static uint64_t lead_with(struct fake_agent behavior)
 {
     static const struct member_selection everyone;
     const struct client_options options = {0};
-    SCOPED(election_fini) struct election election = {.selection = &everyone, .quorum = 2};
+    SCOPED(election_fini) struct election election = {.quorum = 2};
     clock_stop();
     agent = behavior;
     agent.started = clock_stands_at;
     duty = (struct leader_duty){0};
-    leader_watch(&options, AGENT_TIMEOUT_NONE, &election, &duty);
+    leader_watch(&options, AGENT_TIMEOUT_NONE, &everyone, &election, &duty);
     assert_true(agent.last_grant > 0);
     return agent.stood_down - agent.last_grant;
 }

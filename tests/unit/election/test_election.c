@@ -1,17 +1,20 @@
 /* Who leads, and when a job may start. The local member is always "b". */
 #include "election.h"
 
+#include "buffer.h"
+
 #include "unit_test.h"
 
 #define S NANOSECONDS_PER_S
 
-static const struct member_selection everyone;
+static bool has_lease;
 static enum member_list_state list_state;
 
 static struct election job_election(void)
 {
     list_state = MEMBER_LIST_USABLE;
-    return (struct election){.selection = &everyone, .tag = "job:x", .quorum = 1, .delay = 2 * S};
+    has_lease = false;
+    return (struct election){.tag = "job:x", .quorum = 1, .delay = 2 * S};
 }
 
 /* Holds the election among "b", which claims the job, and one other member with this status and
@@ -19,25 +22,22 @@ static struct election job_election(void)
 static enum election_result vote(struct election *election, uint64_t now, const char *name,
                                  const char *status, const char *state)
 {
-    static char self[] = "b";
-    BUFFER(tags, 64);
-    msgpack_write_map(&tags, state != NULL);
-    if (state) {
-        msgpack_write_string_text(&tags, "job:x");
-        msgpack_write_string_text(&tags, state);
-    }
-    struct rpc_member members[2];
-    bool is_before = name[0] < 'b';
-    members[is_before] = (struct rpc_member){.name = span_text(self),
-                                             .status = span_text("alive"),
-                                             .tags = span_text("\x81\xa5job:x\xa9running:5")};
-    members[!is_before] = (struct rpc_member){
-        .name = span_text(name), .status = span_text(status), .tags = buffer_span(&tags)};
-    const struct agent_view view = {.name = self,
-                                    .list = {.members = members, .count = 2},
-                                    .state = list_state,
-                                    .alive = strcmp(status, "alive") == 0 ? 2 : 1};
-    return election_update(election, &view, true, now);
+    bool is_alive = strcmp(status, "alive") == 0;
+    const struct election_member members[] = {
+        {.name = span_text("b"),
+         .value = span_text("running:5"),
+         .is_alive = true,
+         .is_selected = true},
+        {.name = span_text(name),
+         .value = span_text(state),
+         .is_alive = is_alive,
+         .is_selected = true},
+    };
+    const struct election_input input = {
+        .state = list_state, .alive = is_alive ? 2 : 1, .eligible = true, .has_lease = has_lease};
+    if (list_state != MEMBER_LIST_NOT_JOINED)
+        election_observe(election, &(struct election_view){span_text("b"), members, 2}, now);
+    return election_decide(election, &input, now);
 }
 
 TEST(only_members_that_run_the_job_are_candidates)
@@ -129,7 +129,7 @@ TEST(while_a_runner_has_its_lease_the_member_list_need_not_show_a_quorum)
     SCOPED(election_fini) struct election election = job_election();
     election.delay = 0;
     election.quorum = 2;
-    election.has_lease = true;
+    has_lease = true;
     list_state = MEMBER_LIST_ISOLATED;
     assert_int_equal(vote(&election, 0, "c", "alive", NULL), ELECTION_WON);
     assert_int_equal(vote(&election, 0, "c", "left", NULL), ELECTION_WON);

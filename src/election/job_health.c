@@ -38,3 +38,10 @@ void job_health_idle(struct job_health *health, uint64_t now)
     if (now >= health->retry_at)
         health->is_failing = false;
 }
+
+uint64_t job_restart_backoff(uint64_t last, uint64_t run_time)
+{
+    if (last == 0 || run_time >= JOB_BACKOFF_MAX_NS)
+        return JOB_BACKOFF_MIN_NS;
+    return 2 * last < JOB_BACKOFF_MAX_NS ? 2 * last : JOB_BACKOFF_MAX_NS;
+}

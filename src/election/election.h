@@ -1,0 +1,140 @@
+/* Decides from an agent's view whether its own member is the leader, and when it may start.
+ *
+ * Every member applies the same rule to its own list, so there is nothing to vote on. What takes
+ * care is the handover. A new leader always waits for a delay, in which the old one learns of it.
+ * For a job (-run), each candidate also publishes its state in a tag (job_tags.h), and only those
+ * in the best condition are considered.
+ *
+ * The leader claims first, and starts only if no other live member has a claim after the delay. A
+ * member gives up its claim only once the job is gone. If a claim ends in any other way, because
+ * the member left or its agent died, the job may still be stopping, and the leader waits for that.
+ *
+ * This module does no I/O. Times are nanoseconds on the caller's clock. */
+#ifndef ELECTION_ELECTION_H
+#define ELECTION_ELECTION_H
+
+#include "job_tags.h"
+#include "member_list_state.h"
+#include "text_map.h"
+#include "time_units.h"
+
+enum { JOB_TAG_SIZE = 48 };
+
+#define ELECTION_DELAY_DEFAULT_NS (2 * NANOSECONDS_PER_S)
+#define STOP_TIMEOUT_DEFAULT_NS   (5 * NANOSECONDS_PER_S)
+
+/* A runner hears from its agent this often, and stops after the longer time without that. It is
+ * shorter than the cluster needs to declare a silent agent failed. */
+#define RUNNER_HEARTBEAT_NS (500 * NANOSECONDS_PER_MS)
+#define AGENT_SILENCE_NS    (3 * NANOSECONDS_PER_S)
+
+/* How long a member that gives up its claim may have to show that. A `serf run` sees new tags once
+ * their event is delivered, which takes up to 3 seconds. */
+#define HANDOVER_MAX_NS (4 * NANOSECONDS_PER_S)
+
+/* Added to a runner's stop timeout: the time it needs to notice that it has to stop. */
+#define ELECTION_MARGIN_NS (1500 * NANOSECONDS_PER_MS)
+
+/* An agent that has hung may have missed the claim of its successor. A periodic push/pull corrects
+ * its list within this time. */
+#define ELECTION_QUARANTINE_NS (35 * NANOSECONDS_PER_S)
+
+struct election_member {
+    struct span name;
+    struct span value; /* of the job's tag; empty if it has none */
+    bool is_alive;
+    bool is_selected; /* by -service and -tag */
+};
+
+/* The agent's member list. For a job, the members without its tag may be left out. */
+struct election_view {
+    struct span self;
+    const struct election_member *members;
+    size_t count;
+};
+
+/* What can change while the members stay the same. */
+struct election_input {
+    enum member_list_state state;
+    size_t alive;   /* members, including this one */
+    bool eligible;  /* if false, this member loses whatever its tags say */
+    bool has_lease; /* a quorum has confirmed this member as the leader */
+};
+
+/* Set the first four fields and zero the rest. */
+struct election {
+    const char *key; /* -key, or NULL */
+    const char *tag; /* the job's tag, or NULL if every selected member is a candidate */
+    uint64_t quorum; /* -alive */
+    uint64_t delay;
+
+    struct span leader; /* the best candidate in the last view, or empty; borrowed from that view */
+    bool leads;         /* that is this member */
+    bool is_alone;      /* the last view had no other member */
+    bool chosen;
+    uint64_t chosen_at;
+    struct text_map claims;    /* the other live members that claim the job: name to tag value */
+    bool has_history;          /* `claims` follows on from the previous view */
+    uint64_t clear_at;         /* when a runner that vanished must have stopped */
+    uint64_t quarantine_until; /* 0 unless this member abstains; see election_quarantine */
+    size_t rivals;             /* other candidates */
+};
+
+enum election_result {
+    ELECTION_LOST,
+    ELECTION_PENDING, /* this member is the leader, but must not start yet */
+    ELECTION_WON,
+};
+
+/* Takes a new view, which must not be that of an agent that has yet to join. */
+void election_observe(struct election *election, const struct election_view *view, uint64_t now);
+
+/* Evaluates the last view, in constant time. A member that is already running stays so while the
+ * result is not ELECTION_LOST. */
+enum election_result election_decide(struct election *election, const struct election_input *input,
+                                     uint64_t now);
+
+/* Returns whether a chosen member has waited unusually long for the previous runner or its lease. */
+bool election_is_overdue(const struct election *election, uint64_t now);
+
+/* What a member knows about itself as a candidate. */
+struct candidacy {
+    uint32_t stop_seconds;
+    bool is_chosen;
+    bool is_running;   /* or still stopping */
+    bool is_cut_off;   /* see job_lease_is_cut_off */
+    bool is_failing;   /* see job_health.h */
+    bool is_drained;   /* its machine is in maintenance */
+    bool short_claims; /* the tags have no space for the details of a claim */
+};
+
+/* Returns the state that this member must publish. */
+struct job_state election_own_state(const struct election *election, const struct candidacy *self,
+                                    uint64_t now);
+
+/* Returns whether a member that has given up its claim has yet to see a rival take over. */
+bool election_awaits_successor(const struct election *election);
+
+/* Returns a stop timeout as the tag has it. */
+static inline uint32_t election_stop_seconds(uint64_t stop_timeout)
+{
+    return (uint32_t)((stop_timeout + NANOSECONDS_PER_S - 1) / NANOSECONDS_PER_S);
+}
+
+/* Records that the agent was lost, so that the delay starts over. The next decision needs a new
+ * view. */
+void election_interrupt(struct election *election);
+
+/* Records that the agent answers again after it has hung. For a job, this member then abstains until
+ * it sees another member's claim, has no rivals, or ELECTION_QUARANTINE_NS has passed. Meanwhile
+ * it must publish JOB_ROLE_STOPPED, so that the job keeps running elsewhere. */
+void election_quarantine(struct election *election, uint64_t now);
+
+void election_fini(struct election *election);
+
+/* Writes the key of a job's tag. A job is identified by -key, or without one by its -service and
+ * its encoded -tag `filters`. */
+void election_job_tag(const char *key, const char *service, struct span filters,
+                      char tag[JOB_TAG_SIZE]);
+
+#endif
