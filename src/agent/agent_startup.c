@@ -104,6 +104,14 @@ static void on_phase_changed(void *context)
 {
     struct agent *agent = context;
     systemd_notify(&agent->systemd);
+    if (agent->lifecycle.phase < AGENT_LEAVING) /* a leave may have failed */
+        api_server_resume_jobs(agent->api);
+}
+
+static void stop_jobs(void *context, loop_callback *done, void *done_context)
+{
+    struct agent *agent = context;
+    api_server_stop_jobs(agent->api, done, done_context);
 }
 
 static void on_reload_requested(void *context)
@@ -137,6 +145,7 @@ static bool start_lifecycle(struct agent *agent, struct buffer *error)
         .context = agent,
         .changed = on_phase_changed,
         .reload = on_reload_requested,
+        .stop_jobs = stop_jobs,
     };
     return lifecycle_init(&agent->lifecycle, &config) || buffer_refuse(error, "%s", out_of_memory);
 }
@@ -326,7 +335,28 @@ static bool on_hold_request(void *context, struct span key, const struct span *v
                             struct buffer *error)
 {
     struct agent *agent = context;
+    if (api_server_holds_tag(agent->api, key))
+        return buffer_refuse(error, RPC_TAG_IS_HELD);
     return agent_tags_hold(&agent->tags, key, value, error);
+}
+
+static enum job_tag_result set_job_tag(void *context, const char *key, const char *value,
+                                       bool is_new)
+{
+    struct agent *agent = context;
+    const struct span text = span_text(value);
+    if (is_new && agent_tags_is_held(&agent->tags, span_text(key)))
+        return JOB_TAG_TAKEN;
+    if (!agent_tags_hold_unpublished(&agent->tags, span_text(key), value ? &text : NULL,
+                                     IGNORED_ERROR))
+        return JOB_TAG_NO_SPACE;
+    return JOB_TAG_SET;
+}
+
+static void publish_job_tags(void *context)
+{
+    struct agent *agent = context;
+    agent_tags_refresh(&agent->tags);
 }
 
 static void on_leave_request(void *context, const struct connection *client, node_done *done,
@@ -360,6 +390,8 @@ static bool start_api(struct agent *agent, struct buffer *error)
         .context = agent,
         .member_list = member_list_for_api,
         .set_tags = on_tags_request,
+        .set_job_tag = set_job_tag,
+        .publish_tags = publish_job_tags,
     };
     agent->api = api_server_new(&config, error);
     return agent->api != NULL;

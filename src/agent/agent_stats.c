@@ -5,6 +5,7 @@
  * describe Go's runtime get their nearest equivalent: there is one event loop, so one goroutine. */
 #include "agent_internal.h"
 
+#include "api_server.h"
 #include "msgpack.h"
 #include "rpc_server.h"
 
@@ -201,6 +202,7 @@ void agent_local_health(void *context, struct local_health *health)
         .expected_services = agent->config.expects_services ? &agent->config.expect_services : NULL,
         .expected_jobs = agent->config.expects_jobs ? &agent->config.expect_jobs : NULL,
         .refused_tags = rpc_server_refused_tags(agent->rpc),
+        .refused_api_tags = api_server_refused_tags(agent->api),
         .left_out_tags = agent->tags.held_left_out,
         .needs_large_tags = agent->tags.needs_large,
         .misplaced_listeners = agent->listener_audit.confirmed,

@@ -72,11 +72,23 @@ static bool note_requester(struct lifecycle *lifecycle, pid_t process)
 
 /* --- shutting down --- */
 
-static void begin_shutdown(struct lifecycle *lifecycle)
+static void on_jobs_stopped(void *context)
+{
+    struct lifecycle *lifecycle = context;
+    void (*next)(struct lifecycle *lifecycle) = lifecycle->after_jobs;
+    lifecycle->after_jobs = NULL;
+    lifecycle->deadline = loop_now() + leave_timeout(lifecycle);
+    if (lifecycle->phase == AGENT_LEAVING)
+        next(lifecycle);
+}
+
+/* Jobs have stop timeouts of their own, so leave_timeout counts from when they have stopped. */
+static void begin_shutdown(struct lifecycle *lifecycle, void (*next)(struct lifecycle *lifecycle))
 {
     lifecycle->phase = AGENT_LEAVING;
-    lifecycle->deadline = loop_now() + leave_timeout(lifecycle);
-    loop_timer_set(&lifecycle->timeout, lifecycle->deadline);
+    lifecycle->after_jobs = next;
+    report_change(lifecycle);
+    lifecycle->config.stop_jobs(lifecycle->config.context, on_jobs_stopped, lifecycle);
 }
 
 /* The coalesced events are now queued for their handlers. A script that had already run for longer
@@ -91,11 +103,15 @@ static void on_events_flushed(void *context, bool ok, uint32_t count, struct spa
     drain_handlers(lifecycle, 1, lifecycle->deadline > window ? lifecycle->deadline - window : 0);
 }
 
+static void flush_events(struct lifecycle *lifecycle)
+{
+    loop_timer_set(&lifecycle->timeout, lifecycle->deadline);
+    node_release_events(lifecycle->config.node, on_events_flushed, lifecycle);
+}
+
 void lifecycle_exit_without_leave(struct lifecycle *lifecycle)
 {
-    begin_shutdown(lifecycle);
-    report_change(lifecycle);
-    node_release_events(lifecycle->config.node, on_events_flushed, lifecycle);
+    begin_shutdown(lifecycle, flush_events);
 }
 
 static void on_leave_done(void *context, bool ok, uint32_t count, struct span error)
@@ -110,14 +126,18 @@ static void on_leave_done(void *context, bool ok, uint32_t count, struct span er
     stop(lifecycle, 1);
 }
 
+static void start_leave(struct lifecycle *lifecycle)
+{
+    loop_timer_set(&lifecycle->timeout, lifecycle->deadline);
+    node_leave(lifecycle->config.node, on_leave_done, lifecycle);
+}
+
 static void leave_and_exit(struct lifecycle *lifecycle)
 {
     struct agent_log *log = lifecycle->config.log;
     agent_log_notice(log, "Gracefully shutting down agent...");
     agent_log_printf(log, LOG_LEVEL_INFO, "agent: requesting graceful leave from Serf");
-    begin_shutdown(lifecycle);
-    report_change(lifecycle);
-    node_leave(lifecycle->config.node, on_leave_done, lifecycle);
+    begin_shutdown(lifecycle, start_leave);
 }
 
 static const char *describe_stop(enum stop_reason reason)
@@ -196,6 +216,11 @@ static void on_client_leave_done(void *context, bool ok, uint32_t count, struct 
     done(lifecycle->client_leave.context, ok, count, error);
 }
 
+static void start_client_leave(struct lifecycle *lifecycle)
+{
+    node_leave(lifecycle->config.node, on_client_leave_done, lifecycle);
+}
+
 void lifecycle_leave_for_client(struct lifecycle *lifecycle, const struct connection *client,
                                 node_done *done, void *done_context)
 {
@@ -203,6 +228,10 @@ void lifecycle_leave_for_client(struct lifecycle *lifecycle, const struct connec
     agent_log_printf(config->log, LOG_LEVEL_INFO, "agent: requesting graceful leave from Serf");
     if (event_handlers_running(config->handlers) > 0)
         note_requester(lifecycle, connection_remote_process(client));
+    if (lifecycle->after_jobs) {
+        done(done_context, false, 0, span_text("Leave already in progress"));
+        return;
+    }
     if (lifecycle->phase >= AGENT_LEAVING) { /* the node knows how to answer a second leave */
         node_leave(config->node, done, done_context);
         return;
@@ -210,10 +239,7 @@ void lifecycle_leave_for_client(struct lifecycle *lifecycle, const struct connec
     lifecycle->client_leave.done = done;
     lifecycle->client_leave.context = done_context;
     lifecycle->client_leave.previous_phase = lifecycle->phase;
-    lifecycle->phase = AGENT_LEAVING;
-    lifecycle->deadline = loop_now() + leave_timeout(lifecycle);
-    report_change(lifecycle);
-    node_leave(config->node, on_client_leave_done, lifecycle);
+    begin_shutdown(lifecycle, start_client_leave);
 }
 
 void lifecycle_exit_after_leave(struct lifecycle *lifecycle)

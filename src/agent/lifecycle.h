@@ -4,8 +4,9 @@
  *     STARTING -> RUNNING -> LEAVING -> STOPPING
  *
  * An agent can also go from STARTING to LEAVING, and a failed RPC leave returns to the previous
- * phase. Whether or not the agent leaves the cluster, LEAVING gives the events that it has already
- * received up to leave_timeout to reach their handlers. */
+ * phase. Whether or not the agent leaves the cluster, LEAVING first lets the jobs of its HTTP
+ * clients stop. It then gives the events that it has already received
+ * up to leave_timeout to reach their handlers. */
 #ifndef AGENT_LIFECYCLE_H
 #define AGENT_LIFECYCLE_H
 
@@ -39,6 +40,8 @@ struct lifecycle_config {
     void *context;
     void (*changed)(void *context); /* the phase, or the progress of the shutdown, has changed */
     void (*reload)(void *context);  /* SIGHUP asks for a reload */
+    /* Calls `done` once no client runs a job any more, which may be before it returns. */
+    void (*stop_jobs)(void *context, loop_callback *done, void *done_context);
 };
 
 /* Others may read the fields. A zeroed struct is in phase AGENT_STARTING and has no node. */
@@ -49,9 +52,10 @@ struct lifecycle {
     const char *failure; /* why the node stopped by itself, or NULL; printed last on exit */
     bool reload_pending; /* SIGHUP arrived during startup */
 
-    struct loop_timer timeout; /* fires at `deadline` */
-    uint64_t deadline;         /* for the whole shutdown, in loop_now time */
-    bool draining_handlers;    /* the last step of AGENT_LEAVING has begun */
+    void (*after_jobs)(struct lifecycle *lifecycle); /* set while jobs are stopping */
+    struct loop_timer timeout;                       /* fires at `deadline` */
+    uint64_t deadline;      /* for the rest of the shutdown, in loop_now time */
+    bool draining_handlers; /* the last step of AGENT_LEAVING has begun */
     int status_after_draining;
 
     /* The leave that an RPC client has requested. `done` is NULL if none is in progress. */

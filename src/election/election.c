@@ -181,6 +181,12 @@ bool election_awaits_successor(const struct election *election)
     return election->claims.count == 0 && election->rivals > 0;
 }
 
+size_t election_missed_majority(const struct election *election, size_t alive)
+{
+    size_t majority = alive / 2 + 1;
+    return election->quorum > 1 && election->quorum < majority ? majority : 0;
+}
+
 void election_interrupt(struct election *election)
 {
     election->leader = SPAN_EMPTY;

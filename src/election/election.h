@@ -115,6 +115,11 @@ struct job_state election_own_state(const struct election *election, const struc
 /* Returns whether a member that has given up its claim has yet to see a rival take over. */
 bool election_awaits_successor(const struct election *election);
 
+/* Returns a majority of `alive` members if a quorum is required but is less than that, and otherwise
+ * 0. Every member votes, whether or not it is a candidate. Failed members are not counted, because
+ * they may have been replaced. */
+size_t election_missed_majority(const struct election *election, size_t alive);
+
 /* Returns a stop timeout as the tag has it. */
 static inline uint32_t election_stop_seconds(uint64_t stop_timeout)
 {

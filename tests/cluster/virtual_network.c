@@ -471,6 +471,8 @@ static void perform(struct network *network, struct host *host, const struct eff
         host->done_count = effect->done.count;
         buffer_reset(&host->done_error);
         buffer_append_span(&host->done_error, effect->done.error);
+        if (network->look_at_command)
+            network->look_at_command(host);
         break;
     case EFFECT_QUERY:
         buffer_printf(&host->events, "query %.*s %.*s from %.*s\n", SPAN_PRINT(effect->query.name),

@@ -75,6 +75,8 @@ struct network {
     /* Optional hook that sees every outgoing connection. */
     void (*look_at_open)(void *context, const struct host *from, const struct endpoint *to);
     void *open_context;
+    /* Optional hook that sees the end of every command, in the `done_` fields of the host. */
+    void (*look_at_command)(const struct host *host);
 
     struct network_event *events; /* a heap */
     size_t event_count, event_capacity;

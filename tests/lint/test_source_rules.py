@@ -121,6 +121,13 @@ def test_the_decisions_of_a_rollouts_participant_read_no_clock_and_do_no_work():
     assert not [f"{path}: {name}" for path in paths for name in call.findall(read(path))]
 
 
+def test_the_decisions_about_the_jobs_of_http_clients_read_no_clock_and_do_no_work():
+    call = re.compile(r"\b(?:loop|unix_time|node|agent|connection)_\w+\(")
+    paths = source_files("src/agent/jobs/*.[ch]")
+    assert paths
+    assert not [f"{path}: {name}" for path in paths for name in call.findall(read(path))]
+
+
 PLACE = r"(?:[A-C]|\d+)(?:\.\d+)*"
 GAP = r"[\s*(,]+"
 

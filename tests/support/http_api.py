@@ -5,6 +5,7 @@ import http.client
 import json
 import re
 import socket
+import time
 from dataclasses import dataclass
 
 from agents import REPOSITORY, TIMEOUT_S
@@ -78,12 +79,12 @@ class Reply:
 
 
 class Watcher:
-    """An open /v1/watch. `last_id` is the ID with which to resume."""
+    """An open /v1/watch or /v1/job. `last_id` is the ID with which to resume."""
 
-    def __init__(self, response):
+    def __init__(self, response, method="GET", target="/v1/watch"):
         assert response.status == 200, response.read()
         self.response, self.last_id = response, None
-        self.documented = documented_response("GET", "/v1/watch", 200)
+        self.documented = documented_response(method, target, 200)
 
     def next_block(self):
         """Returns the fields of the next server-sent event. A comment has the empty name."""
@@ -96,7 +97,9 @@ class Watcher:
 
     def next(self, *events):
         """Returns the next record, or the next one of these kinds."""
+        deadline = time.monotonic() + 3 * TIMEOUT_S  # heartbeats keep the socket from timing out
         while True:
+            assert time.monotonic() < deadline, f"no record of the kinds {events} has come"
             if data := self.next_block().get("data"):
                 record = checked(data, self.documented, self.response.headers.get_content_type())
                 if not events or record["event"] in events:
@@ -145,6 +148,11 @@ class Api:
 
     def watch(self, parameters="", last_id=None):
         return Watcher(self.start("GET", f"/v1/watch{parameters}", None, {"Last-Event-ID": last_id}, self.connect()))
+
+    def stand(self, job):
+        """Stands for a job, whose name may be followed by parameters. Closing the result closes its connection."""
+        target = f"/v1/job/{job}"
+        return Watcher(self.start("POST", target, connection=self.connect()), "POST", target)
 
     def start_query(self, target, body=b""):
         """Sends a query on a connection of its own. Returns a function that waits for its lines, by member."""

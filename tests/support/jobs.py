@@ -1,6 +1,9 @@
-"""Runs `serf watch -first`, and provides a job that shows where it runs and records every overlap."""
+"""Runs `serf watch -first` and workers that use /v1/job, and provides a job that shows where it runs and records every overlap."""
 
 import fcntl
+import subprocess
+import sys
+from hashlib import sha256
 from pathlib import Path
 
 from agents import OURS, TIMEOUT_S, wait_until
@@ -51,6 +54,27 @@ class Watches:
                 each.process.kill()
 
 
+class Workers:
+    """Starts a job_worker.py when called, and kills them all at the end of a `with` block."""
+
+    def __init__(self):
+        self.started = []
+
+    def __call__(self, agent, jobs, parameters="", stop_seconds=0.5):
+        command = [*agent.launcher, sys.executable, Path(__file__).with_name("job_worker.py"), agent.rpc_address, agent.name,
+                   parameters, str(stop_seconds), *[job.directory for job in jobs]]
+        self.started.append(subprocess.Popen(command))
+        return self.started[-1]
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for each in self.started:
+            each.kill()
+            each.wait()
+
+
 def is_locked(path):
     with open(path, "a", encoding="ascii") as file:
         try:
@@ -77,8 +101,17 @@ class Job:
                 f"-run=cd {self.directory}; exec 8>{agent.name}.runs 9>lock; "
                 f"flock -n 9 || echo {agent.name} >>overlaps; sleep 1000 & trap '{stop}; exit' TERM; flock 8; wait"]
 
+    def owner(self, agents):
+        """The preferred candidate, by the formula in the manual."""
+        return max(agents, key=lambda agent: sha256(f"{self.key}\n{agent.name}".encode()).digest())
+
     def runners(self):
         return sorted(path.stem for path in self.directory.glob("*.runs") if is_locked(path))
+
+    def starts(self):
+        """The member and the process ID of each start by a worker, in order."""
+        path = self.directory / "starts"
+        return [(name, int(pid)) for name, pid in map(str.split, path.read_text().splitlines())] if path.exists() else []
 
     def overlaps(self):
         """The members that started the job while another instance was there."""

@@ -134,11 +134,37 @@ void api_write_chunk(struct api_client *client, struct span bytes)
     write_bytes(client, span_text("\r\n"));
 }
 
+/* Python's requests buffers a body that is not chunked, and decodes text as Latin-1 unless told
+ * otherwise. The stream has no final chunk, so that its end is an error to a client and makes it
+ * reconnect. After "Connection: close", Node's fetch would take it for a normal end anyway. */
+void api_begin_event_stream(struct api_client *client)
+{
+    client->closing = false;
+    api_begin_chunked(client, "text/event-stream; charset=utf-8");
+    client->closing = true;
+    client->is_streaming = true;
+}
+
+struct json_writer api_begin_record(struct buffer *out, const char *event)
+{
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
+    buffer_append_text(out, "data: ");
+    json_begin_object(&json);
+    json_field_text(&json, "event", event);
+    return json;
+}
+
+void api_end_record(struct json_writer *json)
+{
+    json_end_object(json);
+    buffer_append_text(json->out, "\n\n");
+}
+
 /* --- requests --- */
 
 static bool is_waiting(const struct api_client *client)
 {
-    return client->watcher || client->query || client->tag_change;
+    return client->watcher || client->candidate || client->query || client->tag_change;
 }
 
 static bool can_take_request(const struct api_client *client)
@@ -204,7 +230,8 @@ static void run_requests(struct api_client *client)
 /* A stream has no other way to notice that its client has gone than the end of the input. */
 static bool is_finished(const struct api_client *client)
 {
-    if (client->broken || (client->ended && (client->watcher || client->query)))
+    if (client->broken ||
+        (client->ended && (client->watcher || client->candidate || client->query)))
         return true;
     return !is_waiting(client) && (client->closing || (client->ended && can_take_request(client)));
 }
@@ -266,8 +293,10 @@ static void on_ended(void *context)
 
 static void on_failed(void *context, const char *reason)
 {
+    struct api_client *client = context;
     (void)reason;
-    api_client_end(context);
+    client->ended = true; /* a close with unread data arrives as a reset */
+    api_client_end(client);
 }
 
 static void on_drained(void *context)
@@ -307,6 +336,8 @@ void api_client_end(struct api_client *client)
     struct api_server *server = client->server;
     if (client->watcher)
         api_watcher_free(client->watcher);
+    if (client->candidate)
+        api_candidate_close(client);
     if (client->query)
         api_query_free(client->query);
     if (client->tag_change)
@@ -350,6 +381,8 @@ void api_client_tick(struct api_client *client, uint64_t now)
         api_client_end(client);
     } else if (client->watcher) {
         api_watcher_send_heartbeat(client->watcher);
+    } else if (client->candidate) {
+        api_candidate_tick(client);
     } else if (client->input.size > 0 && api_client_is_idle(client) &&
                now >= client->idle_from + HTTP_TIMEOUT_NS) {
         refuse(client, API_ERROR_REQUEST_TIMEOUT, "the request was not complete after 10 seconds");

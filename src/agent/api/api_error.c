@@ -17,6 +17,7 @@ static const struct {
     [API_ERROR_REQUEST_TIMEOUT] = {408, "request-timeout"},
     [API_ERROR_ALREADY_ANSWERED] = {409, "already-answered"},
     [API_ERROR_QUERY_ENDED] = {410, "query-ended"},
+    [API_ERROR_RUN_ENDED] = {410, "run-ended"},
     [API_ERROR_TOO_LARGE] = {413, "too-large"},
     [API_ERROR_HOST_REFUSED] = {421, "host-refused"},
     [API_ERROR_TAGS_REFUSED] = {422, "tags-refused"},

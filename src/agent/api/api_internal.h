@@ -3,6 +3,7 @@
  * - api_client.c handles one connection: pipelining, backpressure, timeouts and responses;
  * - api_routes.c has the guards, the routing table and the simple routes;
  * - api_watch.c implements /v1/watch;
+ * - api_jobs.c implements /v1/job and /v1/job-failure, with local_jobs.h;
  * - api_queries.c implements /v1/query and /v1/response, with query_plan.h. */
 #ifndef API_API_INTERNAL_H
 #define API_API_INTERNAL_H
@@ -45,6 +46,7 @@ struct api_client {
     bool ended;         /* the client has shut down its sending side */
     bool closing;       /* the current response is the last one */
     bool broken;        /* a write has failed, so nothing more may be sent */
+    bool is_streaming;  /* the current response is a stream of events */
     bool head_only;     /* the current request is a HEAD */
     bool http_1_0;      /* the current response cannot be chunked */
     uint64_t idle_from; /* when the last request ended or, if later, the next one began */
@@ -54,6 +56,7 @@ struct api_client {
 
     /* At most one of these is set, and later requests wait for it. */
     struct api_watcher *watcher;
+    struct job_candidate *candidate;
     struct api_query *query;
     struct api_tag_change *tag_change;
 };
@@ -84,6 +87,11 @@ struct api_server {
     struct event_backlog backlog;
     struct change_cursor changes; /* how far the queries have seen the member list */
     struct loop_task refresh;
+
+    struct local_jobs *jobs; /* owned */
+    struct loop_timer job_step;
+    loop_callback *jobs_stopped; /* set while api_server_stop_jobs is waiting */
+    void *jobs_stopped_context;
 };
 
 /* One request, for the function of its route. */
@@ -108,7 +116,7 @@ bool api_id_parse(const struct api_server *server, struct span id, uint64_t *num
 void api_client_new(struct api_server *server, struct connection *connection, struct span bytes);
 /* Frees the client. Data already queued is still sent. */
 void api_client_end(struct api_client *client);
-/* Enforces the timeouts, and sends a heartbeat to a watcher. */
+/* Enforces the timeouts, and sends a heartbeat to a watcher or a job's standby. */
 void api_client_tick(struct api_client *client, uint64_t now);
 
 /* Returns whether closing the connection would lose nothing. */
@@ -130,6 +138,11 @@ void api_respond_wrong_method(struct api_client *client, const char *allowed);
  * the connection does. */
 void api_begin_chunked(struct api_client *client, const char *type);
 void api_write_chunk(struct api_client *client, struct span bytes);
+/* Begins a 200 response of server-sent events, which lasts as long as the connection. */
+void api_begin_event_stream(struct api_client *client);
+/* Format one record of such a response. The caller adds its fields in between. */
+struct json_writer api_begin_record(struct buffer *out, const char *event);
+void api_end_record(struct json_writer *json);
 
 /* --- api_routes.c --- */
 
@@ -153,6 +166,18 @@ void api_watcher_send_heartbeat(struct api_watcher *watcher);
 void api_watch_record(struct api_server *server, const struct effect *event);
 /* Brings all watchers up to date. */
 void api_watch_refresh(struct api_server *server);
+
+/* --- api_jobs.c --- */
+
+/* `seed` has RANDOM_SEED_SIZE bytes. Returns false if memory runs out. */
+bool api_jobs_init(struct api_server *server, const uint8_t *seed);
+void api_jobs_follow_members(struct api_server *server);
+void api_run_job(struct api_call *call);
+void api_run_job_failure(struct api_call *call);
+/* Sends a heartbeat to a candidate that is standing by. */
+void api_candidate_tick(struct api_client *client);
+/* Withdraws the candidate of a client that is ending. */
+void api_candidate_close(struct api_client *client);
 
 /* --- api_queries.c --- */
 

@@ -276,6 +276,8 @@ static const struct route {
     {"POST", "/v1/event/", "NAME", "", run_event},
     {"POST", "/v1/query/", "NAME", "node service tag timeout", api_run_query},
     {"POST", "/v1/response/", "ID", "", api_run_response},
+    {"POST", "/v1/job/", "NAME", "service tag alive delay stop_timeout", api_run_job},
+    {"POST", "/v1/job-failure/", "ID", "", api_run_job_failure},
     {"PATCH", "/v1/tags", NULL, "", run_tags},
 };
 

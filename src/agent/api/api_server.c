@@ -114,6 +114,7 @@ void api_server_check_members(struct api_server *server)
 {
     if (!server)
         return;
+    api_jobs_follow_members(server);
     /* The first watcher may arrive during an outage, whose end must not pass for the first join. */
     if (!server->recording && !server->continuity.has_met_cluster)
         server->continuity.has_met_cluster = node_has_others(server->config.node);
@@ -154,6 +155,14 @@ static bool draw(void *out, size_t size, struct buffer *error)
            buffer_refuse(error, "getrandom: %s", system_error_text(errno));
 }
 
+static bool start_jobs(struct api_server *server, struct buffer *error)
+{
+    uint8_t seed[RANDOM_SEED_SIZE];
+    if (!draw(seed, sizeof seed, error))
+        return false;
+    return api_jobs_init(server, seed) || buffer_refuse(error, "out of memory");
+}
+
 struct api_server *api_server_new(const struct api_server_config *config, struct buffer *error)
 {
     struct api_server *server = allocate_or_refuse(sizeof *server, error);
@@ -166,7 +175,8 @@ struct api_server *api_server_new(const struct api_server_config *config, struct
         !rpc_log_limiter_init(&server->refusal_log, config->loop, config->log, &server->logging))
         buffer_append_text(error, "out of memory");
     else if (draw(&server->instance, sizeof server->instance, error) &&
-             draw(&server->digest_key, sizeof server->digest_key, error))
+             draw(&server->digest_key, sizeof server->digest_key, error) &&
+             start_jobs(server, error))
         return server;
     api_server_free(server);
     return NULL;
@@ -184,6 +194,8 @@ void api_server_free(struct api_server *server)
         free(change);
     }
     loop_task_cancel(&server->refresh);
+    local_jobs_free(server->jobs);
+    loop_timer_fini(&server->job_step);
     if (server->tick.loop)
         loop_timer_fini(&server->tick);
     rpc_log_limiter_fini(&server->refusal_log);

@@ -7,6 +7,7 @@
 #ifndef API_API_SERVER_H
 #define API_API_SERVER_H
 
+#include "local_jobs.h"
 #include "member_list_state.h"
 #include "rpc_server.h"
 #include "text_map.h"
@@ -30,6 +31,10 @@ struct api_server_config {
     void (*set_tags)(void *context, const struct tag *set, size_t set_count,
                      const struct span *deleted, size_t deleted_count, node_done *done,
                      void *done_context);
+    /* As `set_tag` and `publish_tags` in struct local_jobs_driver. */
+    enum job_tag_result (*set_job_tag)(void *context, const char *key, const char *value,
+                                       bool is_new);
+    void (*publish_tags)(void *context);
 };
 
 struct api_server;
@@ -55,5 +60,17 @@ enum event_interest api_server_interest(const struct api_server *server, struct 
 /* Reports that the member list may have changed. The server looks at the end of the loop turn, and
  * does not wait for member events, which are coalesced. Accepts NULL. */
 void api_server_check_members(struct api_server *server);
+
+/* --- jobs; each of these accepts a NULL server --- */
+
+/* Stops all runners for a shutdown, and refuses new candidates. Calls `done` once the jobs have been
+ * handed over, which may be before it returns. */
+void api_server_stop_jobs(struct api_server *server, loop_callback *done, void *context);
+/* Undoes that, after `done` has been called. */
+void api_server_resume_jobs(struct api_server *server);
+
+/* See local_jobs_hold_tag and local_jobs_refused_tags. */
+bool api_server_holds_tag(const struct api_server *server, struct span key);
+struct text_map api_server_refused_tags(const struct api_server *server);
 
 #endif

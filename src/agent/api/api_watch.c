@@ -44,21 +44,6 @@ struct api_watcher {
 
 /* --- records --- */
 
-static struct json_writer begin_record(struct buffer *out, const char *event)
-{
-    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
-    buffer_append_text(out, "data: ");
-    json_begin_object(&json);
-    json_field_text(&json, "event", event);
-    return json;
-}
-
-static void end_record(struct json_writer *json)
-{
-    json_end_object(json);
-    buffer_append_text(json->out, "\n\n");
-}
-
 static void end_record_at(struct json_writer *json, const struct api_server *server,
                           uint64_t position)
 {
@@ -70,7 +55,7 @@ static void end_record_at(struct json_writer *json, const struct api_server *ser
 static void format_reset(struct buffer *out, const struct api_server *server, const char *reason,
                          uint64_t position)
 {
-    struct json_writer json = begin_record(out, "reset");
+    struct json_writer json = api_begin_record(out, "reset");
     json_field_text(&json, "reason", reason);
     end_record_at(&json, server, position);
 }
@@ -104,7 +89,7 @@ static void record_reset(struct api_server *server, const char *reason)
 static void record_user_event(struct api_server *server, const struct effect *event)
 {
     BUFFER(out, RECORD_SIZE_MAX);
-    struct json_writer json = begin_record(&out, "user");
+    struct json_writer json = api_begin_record(&out, "user");
     json_field_string(&json, "name", event->user.name);
     json_field_uint(&json, "ltime", event->user.ltime);
     json_field_payload(&json, event->user.payload);
@@ -116,7 +101,7 @@ static void record_query(struct api_server *server, const struct effect *event)
 {
     BUFFER(out, RECORD_SIZE_MAX);
     char id[API_ID_SIZE];
-    struct json_writer json = begin_record(&out, "query");
+    struct json_writer json = api_begin_record(&out, "query");
     json_field_text(&json, "id", api_id_text(server, event->query.query, id));
     json_field_string(&json, "name", event->query.name);
     json_field_string(&json, "from", event->query.source);
@@ -243,13 +228,13 @@ static void send_member_down(struct api_watcher *watcher, struct span name)
     bool listed = serf_find_member(serf, name, &member);
     if (listed && peer_is_selected(&watcher->selection, &member))
         return;
-    struct json_writer json = begin_record(&out, "member-down");
+    struct json_writer json = api_begin_record(&out, "member-down");
     json_field_string(&json, "name", name);
     json_field_text(&json, "reason",
                     member.status == STATUS_ALIVE    ? "unselected"
                     : member.status == STATUS_FAILED ? "failed"
                                                      : "left");
-    end_record(&json);
+    api_end_record(&json);
     send_buffer(watcher, &out);
 }
 
@@ -265,11 +250,11 @@ static void send_change(struct api_watcher *watcher, uint32_t slot,
     }
     if (!selected)
         return;
-    struct json_writer json = begin_record(&out, "member-up");
+    struct json_writer json = api_begin_record(&out, "member-up");
     json_key(&json, "member");
     if (!write_peer(watcher, &json, slot, member))
         return;
-    end_record(&json);
+    api_end_record(&json);
     send_buffer(watcher, &out);
 }
 
@@ -280,7 +265,7 @@ static void send_members(struct api_watcher *watcher)
     BUFFER(out, RPC_RESPONSE_SIZE_MAX);
     struct member_view member;
     uint32_t slot;
-    struct json_writer json = begin_record(&out, "members");
+    struct json_writer json = api_begin_record(&out, "members");
     watcher->member_list = server->config.member_list(server->config.context);
     member_list_write_view(&json, node_serf(server->config.node), watcher->member_list);
     json_key(&json, "members");
@@ -289,17 +274,17 @@ static void send_members(struct api_watcher *watcher)
         if (peer_is_selected(&watcher->selection, &member))
             write_peer(watcher, &json, slot, &member);
     json_end_array(&json);
-    end_record(&json);
+    api_end_record(&json);
     send_buffer(watcher, &out);
 }
 
 static void send_member_list_state(struct api_watcher *watcher, enum member_list_state state)
 {
     BUFFER(out, RECORD_SIZE_MAX);
-    struct json_writer json = begin_record(&out, "member-list");
+    struct json_writer json = api_begin_record(&out, "member-list");
     watcher->member_list = state;
     json_field_text(&json, "member_list", member_list_state_name(state));
-    end_record(&json);
+    api_end_record(&json);
     send_buffer(watcher, &out);
 }
 
@@ -369,16 +354,6 @@ void api_watcher_free(struct api_watcher *watcher)
     discard(watcher);
 }
 
-/* Python's requests buffers a body that is not chunked, and decodes text as Latin-1 unless told
- * otherwise. The stream has no final chunk, so that its end is an error to a client and makes it
- * reconnect. After "Connection: close", Node's fetch would take it for a normal end anyway. */
-static void begin_stream(struct api_client *client)
-{
-    client->closing = false;
-    api_begin_chunked(client, "text/event-stream; charset=utf-8");
-    client->closing = true;
-}
-
 static void start(struct api_watcher *watcher, struct span last_event_id)
 {
     struct api_client *client = watcher->client;
@@ -392,7 +367,7 @@ static void start(struct api_watcher *watcher, struct span last_event_id)
     LIST_ADD(server->watchers, watcher);
     server->watcher_count++;
     connection_set_kernel_limit(client->connection, SEND_BUFFER_SIZE);
-    begin_stream(client);
+    api_begin_event_stream(client);
     if (last_event_id.size == 0)
         send_reset(watcher, "start");
     else if (!api_id_parse(server, last_event_id, &watcher->position) ||

@@ -1,6 +1,7 @@
 api_sources = files(
   'api_client.c',
   'api_error.c',
+  'api_jobs.c',
   'api_queries.c',
   'api_request.c',
   'api_routes.c',
@@ -11,6 +12,6 @@ api_sources = files(
 )
 api_includes = include_directories('.')
 api_library = static_library('api', api_sources, include_directories: api_includes,
-  dependencies: [agent_http, rpc_server])
+  dependencies: [agent_http, jobs, rpc_server])
 api = declare_dependency(link_with: api_library, include_directories: api_includes,
-  dependencies: [agent_http, rpc_server])
+  dependencies: [agent_http, jobs, rpc_server])

@@ -115,6 +115,7 @@ void find_full_tags(const struct diagnose_input *input, struct findings *finding
 {
     find_missing_stamps(input, findings);
     find_missing_jobs(input, input->local.refused_tags, findings);
+    find_missing_jobs(input, input->local.refused_api_tags, findings);
     find_missing_jobs(input, input->local.left_out_tags, findings);
 }
 

@@ -54,7 +54,7 @@ static bool hold(struct rpc_session *session, const struct tag *tag, struct buff
     if (session->held_tag && !span_equal_text(tag->key, session->held_tag))
         return buffer_refuse(error, "a connection can hold only one tag");
     if (is_held_by_another(session, tag->key))
-        return buffer_refuse(error, "another client of this agent holds the tag");
+        return buffer_refuse(error, RPC_TAG_IS_HELD);
     char *key = span_copy_text(tag->key);
     if (!key || !config->hold_tag(config->context, tag->key, &tag->value, error)) {
         free(key);

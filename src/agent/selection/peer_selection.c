@@ -10,8 +10,10 @@ bool peer_selection_add_tag(struct peer_selection *selection, struct span key, s
                             struct buffer *error)
 {
     size_t start = error->size;
-    struct tag_selector tag = {
-        key, pattern, expression_new_within(pattern, EXPRESSION_GROUPED, selection->budget, error)};
+    enum expression_anchoring anchoring =
+        selection->is_ungrouped ? EXPRESSION_WHOLE : EXPRESSION_GROUPED;
+    struct tag_selector tag = {key, pattern,
+                               expression_new_within(pattern, anchoring, selection->budget, error)};
     if (!tag.expression) {
         buffer_introduce(error, start, "Failed to compile regex: ");
         return false;
@@ -42,10 +44,9 @@ static bool read_tags(struct peer_selection *selection, const struct api_argumen
     return true;
 }
 
-bool peer_selection_init(struct peer_selection *selection, const struct api_arguments *arguments,
-                         int64_t *budget, struct buffer *error)
+static bool read_filters(struct peer_selection *selection, const struct api_arguments *arguments,
+                         struct buffer *error)
 {
-    *selection = (struct peer_selection){.budget = budget};
     if (!api_arguments_single(arguments, "service", &selection->service, error) ||
         !read_tags(selection, arguments, error))
         return false;
@@ -55,6 +56,20 @@ bool peer_selection_init(struct peer_selection *selection, const struct api_argu
         return buffer_refuse(error, ": " SERVICE_NAME_RULE);
     }
     return true;
+}
+
+bool peer_selection_init(struct peer_selection *selection, const struct api_arguments *arguments,
+                         int64_t *budget, struct buffer *error)
+{
+    *selection = (struct peer_selection){.budget = budget};
+    return read_filters(selection, arguments, error);
+}
+
+bool peer_selection_init_as_flags(struct peer_selection *selection,
+                                  const struct api_arguments *arguments, struct buffer *error)
+{
+    *selection = (struct peer_selection){.is_ungrouped = true};
+    return read_filters(selection, arguments, error);
 }
 
 void peer_selection_fini(struct peer_selection *selection)

@@ -14,6 +14,7 @@ enum { PEER_SELECTION_TAGS_MAX = 64 };
 struct peer_selection {
     struct span service; /* empty selects members whatever their health */
     int64_t *budget;     /* borrowed, or NULL */
+    bool is_ungrouped;   /* see peer_selection_init_as_flags */
     size_t tag_count;
     struct tag_selector {
         struct span key, pattern;
@@ -26,6 +27,9 @@ struct peer_selection {
  * (expression.h), whose results mean nothing once it is negative. */
 bool peer_selection_init(struct peer_selection *selection, const struct api_arguments *arguments,
                          int64_t *budget, struct buffer *error);
+/* The same with exactly the rules of the flags, and without a budget. */
+bool peer_selection_init_as_flags(struct peer_selection *selection,
+                                  const struct api_arguments *arguments, struct buffer *error);
 void peer_selection_fini(struct peer_selection *selection);
 
 /* Also requires the tag `key` to match `pattern`. Both are borrowed, and a missing tag counts as

@@ -22,7 +22,7 @@
 struct agent_tags {
     struct text_map own;           /* the user's tags */
     struct text_map current;       /* all tags that are in effect */
-    struct text_map held;          /* gossiped in addition, while RPC clients hold them */
+    struct text_map held;          /* gossiped in addition, while clients hold them */
     struct text_map held_left_out; /* the jobs among them for which there is no space at present */
     struct text_map held_order;    /* the keys of `held`, under serial numbers of a fixed width */
     uint64_t held_serial;          /* the last of those numbers */
@@ -78,6 +78,10 @@ void agent_tags_update(struct agent_tags *tags, const struct tag *set, size_t se
  * reason in `error` if it does not fit. */
 bool agent_tags_hold(struct agent_tags *tags, struct span key, const struct span *value,
                      struct buffer *error);
+/* The same for one of several changes, which agent_tags_refresh then broadcasts together. */
+bool agent_tags_hold_unpublished(struct agent_tags *tags, struct span key, const struct span *value,
+                                 struct buffer *error);
+bool agent_tags_is_held(const struct agent_tags *tags, struct span key);
 
 /* Broadcasts the tags with the current state of checks and maintenance. This does not wait for the
  * tags file, since a full disk may be the very reason that a check fails. `done` is as for

@@ -268,13 +268,11 @@ static void explain_standby(struct watch *watch)
     snprintf(watch->said_reason, sizeof watch->said_reason, "%s", buffer_text(&reason));
 }
 
-/* Every member votes, whether or not it is a candidate. Failed members are not counted, because
- * they may have been replaced. */
 static void warn_if_no_majority(struct watch *watch)
 {
     uint64_t quorum = watch->election->quorum;
-    size_t majority = watch->view.alive / 2 + 1;
-    if (quorum <= 1 || quorum >= majority || majority <= watch->said_majority)
+    size_t majority = election_missed_majority(watch->election, watch->view.alive);
+    if (majority <= watch->said_majority)
         return;
     watch->said_majority = majority;
     advise("-alive=%" PRIu64 " is not a majority of the %zu live members, so both sides of a "

@@ -396,6 +396,29 @@ void api_server_free(struct api_server *server)
     free(server);
 }
 
+void api_server_stop_jobs(struct api_server *server, loop_callback *done, void *context)
+{
+    (void)server;
+    done(context);
+}
+
+void api_server_resume_jobs(struct api_server *server)
+{
+    (void)server;
+}
+
+bool api_server_holds_tag(const struct api_server *server, struct span key)
+{
+    (void)server, (void)key;
+    return false;
+}
+
+struct text_map api_server_refused_tags(const struct api_server *server)
+{
+    (void)server;
+    return (struct text_map){0};
+}
+
 struct rpc_http_handler api_server_handler(struct api_server *server)
 {
     return (struct rpc_http_handler){.context = server};

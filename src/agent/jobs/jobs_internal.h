@@ -1,0 +1,130 @@
+/* Internals of local_jobs.h, shared by its source files:
+ * - local_jobs.c owns the jobs and their candidates, and schedules the steps;
+ * - job_members.c shows the member list to the elections;
+ * - local_job.c decides what one job publishes, and whether it runs;
+ * - job_runs.c starts and stops a runner, and tracks orphans and failures. */
+#ifndef JOBS_JOBS_INTERNAL_H
+#define JOBS_JOBS_INTERNAL_H
+
+#include "election.h"
+#include "job_health.h"
+#include "job_lease.h"
+#include "job_terms.h"
+#include "local_jobs.h"
+#include "lost_claims.h"
+#include "random.h"
+
+struct job_candidate {
+    struct job_candidate *next, **link; /* in its job's list, the newest first */
+    struct local_job *job;
+    struct job_terms *terms; /* a reference */
+    void *client;
+    enum job_reason reason; /* of its last standby notice; JOB_REASON_NONE before the first */
+};
+
+/* From the start notice until the runner's connection ends. */
+struct job_run {
+    struct job_candidate *runner; /* NULL between two runs */
+    uint64_t id;
+    uint64_t started_at, heartbeat_at;
+    uint64_t stop_deadline; /* 0 until it has been told to stop */
+    bool has_failed;
+};
+
+struct local_job {
+    struct local_jobs *jobs;
+    char key[JOB_KEY_SIZE_MAX + 1], tag[JOB_TAG_SIZE];
+    struct job_candidate *candidates;
+    struct job_terms *terms; /* a reference to those of the oldest candidate, or of the last one */
+    uint64_t used_at;        /* the last step at which it had a candidate */
+
+    struct election election;
+    struct election_member *members; /* only while job_members_observe runs */
+    size_t member_count;
+    bool is_selected;       /* the local member matches the terms */
+    struct job_state shown; /* by the local member, which differs if the tag is left out or taken */
+
+    struct job_state published;
+    enum job_tag_result tag_result; /* of the last attempt */
+    uint64_t released_at;           /* when it last gave up a claim, or 0 */
+
+    struct job_lease lease;
+    bool awaits_lease;    /* a request is in progress */
+    size_t said_majority; /* the highest value that has been recommended for `alive` */
+
+    struct job_run run;
+    struct job_health health;
+    uint64_t backoff, restart_at;
+    uint64_t reserved_until;    /* the member stands without a client, for a failed one to return */
+    uint64_t orphan_until;      /* when an orphan of this instance of the agent must have stopped */
+    bool has_no_earlier_orphan; /* none can be left from a previous instance */
+};
+
+struct local_jobs {
+    struct local_jobs_driver driver;
+    const struct serf *serf;
+    struct random random;
+    struct local_job *jobs[LOCAL_JOBS_MAX]; /* owned; sorted by tag */
+    size_t count, candidate_count;
+    struct job_terms *terms;
+    struct text_map refused_tags;
+    uint64_t last_run;
+    bool is_shutting_down;
+
+    struct change_cursor changes;
+    struct lost_claims lost_claims;
+    enum member_list_state state;
+    uint64_t joined_at; /* when the list could first be trusted, or 0 */
+    bool joined_as_new; /* the cluster then knew of no claim by a previous instance */
+    size_t alive;
+    bool is_drained; /* the local member is in maintenance */
+
+    uint64_t stepped_at;   /* 0 if there was no job after the last step */
+    size_t observed_tags;  /* in the last member list, as a measure of its cost */
+    bool is_stale;         /* the elections have yet to see the present list */
+    bool wants_step;       /* soon, instead of with the next heartbeat */
+    bool has_changed_tags; /* in this step */
+};
+
+/* --- local_jobs.c --- */
+
+/* Returns NULL if no job has this tag. */
+struct local_job *local_jobs_find(const struct local_jobs *jobs, struct span tag);
+/* Sends a last notice to a candidate that is not the runner, and frees it. */
+void job_candidate_dismiss(struct job_candidate *candidate, enum job_notice_kind kind);
+/* Logs a line that begins with the job's name. */
+void local_job_log(const struct local_job *job, enum log_level level, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* --- job_members.c --- */
+
+/* Shows the present list to every job. If memory runs out, all lose until the next call. */
+void job_members_observe(struct local_jobs *jobs, uint64_t now);
+
+/* --- local_job.c --- */
+
+/* Takes the terms of the oldest candidate, if the job is idle. It must be observed afterward. */
+void local_job_follow_terms(struct local_job *job);
+void local_job_step(struct local_job *job, uint64_t now);
+bool local_job_is_handed_over(const struct local_job *job, uint64_t now);
+
+/* --- job_runs.c --- */
+
+void job_run_start(struct local_job *job, struct job_candidate *runner, uint64_t now);
+/* The next three do nothing without a runner. A runner is told only once to stop. */
+void job_run_stop(struct local_job *job, enum job_reason reason, uint64_t now);
+/* Stops a runner that may have given up on the agent already. */
+void job_run_stop_after_stall(struct local_job *job, uint64_t now);
+/* Sends the heartbeat, and enforces the stop timeout. */
+void job_run_supervise(struct local_job *job, uint64_t now);
+void job_run_fail(struct local_job *job, struct span details, uint64_t now);
+/* Ends the run, whose connection has ended. The runner becomes an ordinary candidate. */
+void job_run_end(struct local_job *job, bool by_client, uint64_t now);
+
+/* Returns when a runner that is made to stop at `time` is gone for certain. */
+static inline uint64_t job_stopped_by(const struct local_job *job, uint64_t time)
+{
+    return time + job->terms->stop_timeout + ELECTION_MARGIN_NS;
+}
+
+#endif

@@ -1,0 +1,320 @@
+/* One step of one job: its election, its lease, its tag, and what its clients are told. */
+#include "jobs_internal.h"
+
+#include "swim_metrics.h"
+
+#include <inttypes.h>
+
+/* Before a shutdown goes on, a claim's release gets this head start. If the leave overtook it, the
+ * successor would wait for the stop timeout. */
+#define RELEASE_HEAD_START_NS (500 * NANOSECONDS_PER_MS)
+
+/* --- the member's candidate --- */
+
+static struct job_candidate *oldest_candidate(const struct local_job *job)
+{
+    struct job_candidate *candidate = job->candidates;
+    while (candidate && candidate->next)
+        candidate = candidate->next;
+    return candidate;
+}
+
+/* If the agent hangs just as the lease expires, the runner goes on until it notices the silence. That
+ * is longer than the lease's slack, so the votes have to last longer than those of `serf run`. */
+static void reset_lease(struct local_job *job)
+{
+    const struct job_lease previous = job->lease;
+    job_lease_init(&job->lease, job->tag, job->terms->quorum,
+                   job_stopped_by(job, AGENT_SILENCE_NS - JOB_LEASE_SLACK_NS));
+    job->lease.request.token = previous.request.token;
+    job->lease.is_releasing = previous.is_releasing;
+}
+
+void local_job_follow_terms(struct local_job *job)
+{
+    const struct job_candidate *candidate = oldest_candidate(job);
+    if (!candidate || candidate->terms == job->terms || job->run.runner || job->awaits_lease)
+        return;
+    job_terms_release(job->terms);
+    job->terms = job_terms_keep(candidate->terms);
+    job->election.quorum = job->terms->quorum;
+    job->election.delay = job->terms->delay;
+    reset_lease(job);
+    job->jobs->is_stale = true;
+}
+
+static bool is_standing(const struct local_job *job, uint64_t now)
+{
+    return !job->jobs->is_shutting_down && (job->candidates || now < job->reserved_until);
+}
+
+/* --- orphans --- */
+
+/* An agent cannot tell whether it has had a previous instance, but its cluster can. If this member
+ * is new and another one claims the job, waiting for that claim is enough. Otherwise, each rollout
+ * that replaces all members within the stop timeout would leave the job without a runner. */
+static void rule_out_earlier_orphan(struct local_job *job)
+{
+    const struct local_jobs *jobs = job->jobs;
+    if (jobs->joined_as_new && serf_swim_metrics(jobs->serf)->refutations == 0 &&
+        job->election.claims.count > 0 && job->published.role == JOB_ROLE_NONE)
+        job->has_no_earlier_orphan = true;
+}
+
+/* The wait counts from the join, because the peers may have restarted in the meantime too. */
+static bool may_have_earlier_orphan(const struct local_job *job, uint64_t now)
+{
+    uint64_t joined_at = job->jobs->joined_at;
+    return !job->has_no_earlier_orphan && (joined_at == 0 || now < job_stopped_by(job, joined_at));
+}
+
+static bool may_have_orphan(const struct local_job *job, uint64_t now)
+{
+    return now < job->orphan_until || may_have_earlier_orphan(job, now);
+}
+
+/* --- the lease --- */
+
+/* Releases alternate with the other requests, so that a member whose releases go unanswered still
+ * finds out that it is cut off. */
+static bool begin_lease_request(struct local_job *job, bool may_start, uint64_t now)
+{
+    struct job_lease *lease = &job->lease;
+    bool is_in_use = job->run.runner || now < job->orphan_until;
+    bool must_release = !is_in_use && !(may_start && job_lease_is_valid(lease, now));
+    if (must_release && lease->sent.action != LEASE_RELEASE && job_lease_begin_release(lease))
+        return true;
+    if (!is_in_use && !is_standing(job, now))
+        return false;
+    if (job_lease_begin_update(lease, may_start || job->run.runner, random_u64(&job->jobs->random),
+                               now))
+        return true;
+    return must_release && job_lease_begin_release(lease);
+}
+
+static void update_lease(struct local_job *job, bool may_start, uint64_t now)
+{
+    const struct local_jobs_driver *driver = &job->jobs->driver;
+    if (job->awaits_lease || !begin_lease_request(job, may_start, now))
+        return;
+    job->awaits_lease = true;
+    driver->request_lease(driver->context, job, &job->lease.sent);
+}
+
+void local_job_lease_done(struct local_job *job, bool ok, enum lease_result result, uint64_t now)
+{
+    job->awaits_lease = false;
+    if (ok)
+        job_lease_answered(&job->lease, result, now);
+    else
+        job_lease_failed(&job->lease);
+}
+
+static void warn_if_no_majority(struct local_job *job)
+{
+    size_t majority = election_missed_majority(&job->election, job->jobs->alive);
+    if (majority <= job->said_majority)
+        return;
+    job->said_majority = majority;
+    local_job_log(job, LOG_LEVEL_WARN,
+                  "has alive=%" PRIu64 ", which is not a majority of the %zu live members, so both "
+                  "sides of a network partition can run it; use alive=%zu on every candidate",
+                  job->terms->quorum, job->jobs->alive, majority);
+}
+
+/* --- the tag --- */
+
+/* A member keeps its claim for as long as it knows that a runner may still be stopping, here or
+ * elsewhere, because a rival that has just arrived does not know that. With an orphan and no rival,
+ * it claims at once, so that the delay passes in the meantime. */
+static bool claims_for_stopping_runner(const struct local_job *job, uint64_t now)
+{
+    const struct election *election = &job->election;
+    bool has_rivals = election->rivals > 0 || election->claims.count > 0;
+    if (job->published.role != JOB_ROLE_RUNNER)
+        return may_have_orphan(job, now) && election->has_history && !has_rivals &&
+               job->is_selected && is_standing(job, now);
+    if (now < job->orphan_until || now < election->clear_at)
+        return true;
+    return may_have_earlier_orphan(job, now) && (has_rivals || is_standing(job, now));
+}
+
+static bool has_just_released(const struct local_job *job, uint64_t now)
+{
+    return job->released_at != 0 && now < job->released_at + HANDOVER_MAX_NS;
+}
+
+static struct job_state wanted_state(const struct local_job *job, bool short_claims, uint64_t now)
+{
+    bool holds = claims_for_stopping_runner(job, now);
+    bool is_backing_off = job->election.chosen && now < job->restart_at + LEASE_ROUND_NS;
+    const struct candidacy self = {
+        .stop_seconds = election_stop_seconds(job->terms->stop_timeout),
+        .is_chosen = job->election.chosen || holds,
+        .is_running = job->run.runner || is_backing_off,
+        .is_cut_off = job_lease_is_cut_off(&job->lease, now),
+        .is_failing = job->health.is_failing,
+        .is_drained = job->jobs->is_drained,
+        .short_claims = short_claims,
+    };
+    struct job_state state = election_own_state(&job->election, &self, now);
+    if (state.role == JOB_ROLE_RUNNER) {
+        state.is_waiting |= !job->election.chosen && !self.is_running && !short_claims;
+        return state;
+    }
+    if (may_have_orphan(job, now))
+        return (struct job_state){.role = JOB_ROLE_NONE};
+    if (is_standing(job, now))
+        return state;
+    bool shows_stop = job->published.role == JOB_ROLE_RUNNER || has_just_released(job, now);
+    return (struct job_state){.role = shows_stop ? JOB_ROLE_STOPPED : JOB_ROLE_NONE};
+}
+
+static bool is_same_state(struct job_state a, struct job_state b)
+{
+    return a.role == b.role && a.condition == b.condition && a.stop_seconds == b.stop_seconds &&
+           a.is_waiting == b.is_waiting;
+}
+
+static enum job_tag_result set_tag(struct local_job *job, struct job_state state, uint64_t now)
+{
+    const struct local_jobs_driver *driver = &job->jobs->driver;
+    char text[JOB_TAG_VALUE_SIZE];
+    if (is_same_state(state, job->published))
+        return JOB_TAG_SET;
+    enum job_tag_result result = driver->set_tag(
+        driver->context, job->tag, state.role == JOB_ROLE_NONE ? NULL : job_state_text(state, text),
+        job->published.role == JOB_ROLE_NONE);
+    if (result != JOB_TAG_SET)
+        return result;
+    if (job->published.role == JOB_ROLE_RUNNER && state.role != JOB_ROLE_RUNNER)
+        job->released_at = now;
+    job->published = state;
+    job->jobs->has_changed_tags = true;
+    return JOB_TAG_SET;
+}
+
+/* A member that cannot publish its state withdraws, so that the others do not wait for it. */
+static void publish(struct local_job *job, uint64_t now)
+{
+    if (!job->candidates && job->published.role == JOB_ROLE_NONE)
+        return;
+    job->tag_result = set_tag(job, wanted_state(job, false, now), now);
+    if (job->tag_result == JOB_TAG_NO_SPACE)
+        job->tag_result = set_tag(job, wanted_state(job, true, now), now);
+    if (job->tag_result != JOB_TAG_SET)
+        set_tag(job, (struct job_state){.role = JOB_ROLE_NONE}, now);
+}
+
+/* --- the clients --- */
+
+static bool lacks_quorum(const struct local_job *job, uint64_t now)
+{
+    size_t alive = job->jobs->state == MEMBER_LIST_ISOLATED ? 1 : job->jobs->alive;
+    return job_lease_is_cut_off(&job->lease, now) ||
+           (alive < job->terms->quorum && !job_lease_is_valid(&job->lease, now));
+}
+
+/* Returns why the member does not run the job, or must stop it. */
+static enum job_reason find_reason(const struct local_job *job, uint64_t now)
+{
+    const struct local_jobs *jobs = job->jobs;
+    bool is_left_out = job->published.role != JOB_ROLE_NONE && job->shown.role == JOB_ROLE_NONE;
+    if (jobs->is_shutting_down)
+        return JOB_REASON_SHUTDOWN;
+    if (jobs->state == MEMBER_LIST_NOT_JOINED)
+        return JOB_REASON_NOT_JOINED;
+    if (job->tag_result == JOB_TAG_TAKEN)
+        return JOB_REASON_OTHER_CLIENT;
+    if (job->tag_result == JOB_TAG_NO_SPACE || is_left_out)
+        return JOB_REASON_TAGS_REFUSED;
+    if (!job->is_selected)
+        return jobs->is_drained ? JOB_REASON_MAINTENANCE : JOB_REASON_UNSELECTED;
+    if (lacks_quorum(job, now))
+        return JOB_REASON_NO_QUORUM;
+    if (may_have_earlier_orphan(job, now))
+        return JOB_REASON_AGENT_STARTING;
+    if (job->election.quarantine_until != 0)
+        return JOB_REASON_AGENT_STALLED;
+    if (job->election.chosen ? job->backoff > 0 && now < job->restart_at : job->health.is_failing)
+        return JOB_REASON_FAILED;
+    if (job->election.chosen || job->election.rivals == 0)
+        return JOB_REASON_HANDOVER;
+    return jobs->is_drained ? JOB_REASON_MAINTENANCE : JOB_REASON_OTHER_MEMBER;
+}
+
+static void notify_standbys(struct local_job *job, uint64_t now)
+{
+    enum job_reason reason = job->run.runner ? JOB_REASON_OTHER_CLIENT : find_reason(job, now);
+    const struct job_notice notice = {.kind = JOB_NOTICE_STANDBY, .reason = reason};
+    for (struct job_candidate *each = job->candidates, *next; each; each = next) {
+        next = each->next;
+        if (each->reason == JOB_REASON_NONE && job->tag_result == JOB_TAG_NO_SPACE) {
+            job_candidate_dismiss(each, JOB_NOTICE_NO_SPACE);
+        } else if (each != job->run.runner && each->reason != reason) {
+            each->reason = reason;
+            job->jobs->driver.notify(each->client, &notice);
+        }
+    }
+}
+
+/* --- the step --- */
+
+static enum election_result hold_election(struct local_job *job, uint64_t now)
+{
+    const struct election_input input = {
+        .state = job->jobs->state,
+        .alive = job->jobs->alive,
+        .eligible = is_standing(job, now) && job->published.role != JOB_ROLE_NONE &&
+                    !job_lease_is_cut_off(&job->lease, now),
+        .has_lease = job_lease_is_valid(&job->lease, now),
+    };
+    return election_decide(&job->election, &input, now);
+}
+
+static void start_if_due(struct local_job *job, uint64_t now)
+{
+    struct job_candidate *candidate = oldest_candidate(job);
+    if (candidate && candidate->terms == job->terms && candidate->reason != JOB_REASON_NONE &&
+        now >= job->restart_at && job_lease_permits(&job->lease, now))
+        job_run_start(job, candidate, now);
+}
+
+void local_job_step(struct local_job *job, uint64_t now)
+{
+    rule_out_earlier_orphan(job);
+    enum election_result result = hold_election(job, now);
+    bool may_start = result == ELECTION_WON && job->published.role == JOB_ROLE_RUNNER &&
+                     !may_have_orphan(job, now);
+    if (result == ELECTION_LOST) {
+        job_run_stop(job, find_reason(job, now), now);
+        job_health_idle(&job->health, now);
+    } else if (!job_lease_permits(&job->lease, now)) {
+        job_run_stop(job, JOB_REASON_NO_QUORUM, now);
+    }
+    job_run_supervise(job, now);
+    update_lease(job, may_start, now);
+    if (may_start && !job->run.runner && !may_have_orphan(job, now))
+        start_if_due(job, now);
+
+    bool had_tag = job->published.role != JOB_ROLE_NONE;
+    publish(job, now);
+    if (had_tag || job->published.role == JOB_ROLE_NONE) /* a new tag counts from the next step */
+        notify_standbys(job, now);
+    warn_if_no_majority(job);
+    job->jobs->wants_step |= job->run.runner ? job->run.stop_deadline != 0 : job->election.chosen;
+}
+
+/* A claim that is only kept for a runner elsewhere need not be waited for. The member leaves with
+ * it, and its rivals then wait for the stop timeout. */
+bool local_job_is_handed_over(const struct local_job *job, uint64_t now)
+{
+    if (job->run.runner || now < job->orphan_until || job->published.role == JOB_ROLE_CANDIDATE)
+        return false;
+    if (job->published.role == JOB_ROLE_RUNNER)
+        return claims_for_stopping_runner(job, now);
+    if (!has_just_released(job, now) || job->jobs->alive <= 1)
+        return true;
+    return now >= job->released_at + RELEASE_HEAD_START_NS &&
+           !election_awaits_successor(&job->election);
+}

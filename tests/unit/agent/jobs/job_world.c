@@ -1,0 +1,359 @@
+/* Drives the pods of job_world.h in steps of 20 ms. */
+#include "job_world.h"
+
+#include "service_tags.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "unit_test.h"
+
+#define TICK_NS    MILLISECONDS(20)
+#define SILENCE_NS SECONDS(3)
+
+struct world world;
+
+static uint64_t now(void)
+{
+    return world.network->now;
+}
+
+void world_trace(const struct pod *pod, const char *what, const char *detail)
+{
+    if (getenv("JOB_TRACE"))
+        printf("%.2f %s %s %s\n", (double)now() / 1e9, pod->host->name, what, detail);
+}
+
+/* --- clients --- */
+
+static void begin_work(struct client *client)
+{
+    uint64_t vacant_since = world.vacant_since[client->job];
+    if (world.runners[client->job]++ > 0 && !world.options.allows_overlap)
+        fail_msg("seed %llu: %s starts shard-%zu at %.2f, while %s is still working on it",
+                 (unsigned long long)world.options.seed, client->pod->host->name, client->job,
+                 (double)now() / 1e9, world_runner(client->job)->pod->host->name);
+    if (vacant_since != 0 && now() - vacant_since > world.longest_vacancy)
+        world.longest_vacancy = now() - vacant_since;
+    client->is_working = true;
+    client->pod->starts++;
+}
+
+static void end_work(struct client *client)
+{
+    if (client->is_working && --world.runners[client->job] == 0)
+        world.vacant_since[client->job] = now();
+    client->is_working = client->is_connected = false;
+    client->stops_at = 0;
+}
+
+static void begin_stop(struct client *client)
+{
+    if (!client->is_working)
+        client->is_connected = false;
+    else if (client->stops_at == 0)
+        client->stops_at = now() + world.options.stop_time;
+}
+
+static void notify(void *context, const struct job_notice *notice)
+{
+    struct client *client = context;
+    client->heard_at = now();
+    client->heartbeats += notice->kind == JOB_NOTICE_HEARTBEAT;
+    if (notice->reason != JOB_REASON_NONE)
+        client->reason = notice->reason;
+    if (notice->kind == JOB_NOTICE_START && client->is_connected) {
+        client->run = notice->run;
+        begin_work(client);
+    }
+    if (notice->kind == JOB_NOTICE_DISCONNECT)
+        client->candidate = NULL;
+    if (notice->kind == JOB_NOTICE_STOP || notice->kind == JOB_NOTICE_DISCONNECT)
+        begin_stop(client);
+}
+
+static void tick_client(struct client *client)
+{
+    if (client->is_working && now() >= client->heard_at + SILENCE_NS) {
+        begin_stop(client);
+        client->is_connected &= !world.options.closes_on_silence;
+    }
+    if (client->stops_at != 0 && now() >= client->stops_at)
+        end_work(client);
+}
+
+/* Lets the agent read what the client has sent. */
+static void serve_client(struct client *client, bool may_connect)
+{
+    struct pod *pod = client->pod;
+    enum job_refusal refusal;
+    char key[32];
+    if (client->is_working && pod->is_broken) {
+        assert_true(local_jobs_report_failure(pod->jobs, client->run, SPAN_EMPTY, now()));
+        end_work(client);
+    }
+    if (client->candidate && !client->is_connected) {
+        job_candidate_close(client->candidate, true, now());
+        client->candidate = NULL;
+    } else if (!client->candidate && !client->is_working && may_connect) {
+        snprintf(key, sizeof key, "shard-%zu", client->job);
+        client->candidate =
+            local_jobs_stand(pod->jobs, span_text(key), span_text(world.options.query), client,
+                             &refusal, IGNORED_ERROR);
+        client->is_connected = client->candidate != NULL;
+    }
+}
+
+static void for_each_client(struct pod *pod, void (*visit)(struct client *client))
+{
+    for (size_t worker = 0; worker < WORKERS; worker++)
+        for (size_t job = 0; job < world.options.jobs; job++)
+            visit(&pod->workers[worker].clients[job]);
+}
+
+/* --- the agent --- */
+
+static enum member_list_state member_list(void *context)
+{
+    const struct pod *pod = context;
+    return serf_member_list_state(pod->host->serf);
+}
+
+static enum job_tag_result set_tag(void *context, const char *key, const char *value, bool is_new)
+{
+    struct pod *pod = context;
+    (void)is_new;
+    world_trace(pod, key, value ? value : "removed");
+    if (value)
+        assert_true(text_map_set(&pod->tags, span_text(key), span_text(value)));
+    else
+        text_map_remove(&pod->tags, span_text(key));
+    return JOB_TAG_SET;
+}
+
+static void publish_tags(void *context)
+{
+    struct pod *pod = context;
+    struct tag tags[JOBS_MAX + 1];
+    BUFFER(meta, LARGE_META_SIZE_MAX);
+    for (size_t i = 0; i < pod->tags.count; i++)
+        tags[i] =
+            (struct tag){span_text(pod->tags.pairs[i].key), span_text(pod->tags.pairs[i].value)};
+    assert_true(serf_encode_tags(&meta, SERF_VERSION_MAX, tags, pod->tags.count));
+    serf_set_meta(pod->host->serf, now(), buffer_span(&meta));
+}
+
+static void request_lease(void *context, struct local_job *job, const struct lease_request *request)
+{
+    struct pod *pod = context;
+    uint32_t command = serf_lease(pod->host->serf, now(), request);
+    assert_true(number_map_insert(&pod->lease_commands, command, job));
+}
+
+static void write_log(void *context, enum log_level level, const char *text)
+{
+    struct pod *pod = context;
+    pod->warnings += level >= LOG_LEVEL_WARN;
+    world_trace(pod, text, "");
+}
+
+static void on_command_done(const struct host *host)
+{
+    struct pod *pod = &world.pods[host->number];
+    struct local_job *job = number_map_remove(&pod->lease_commands, host->done_command);
+    if (job)
+        local_job_lease_done(job, host->done_ok, (enum lease_result)host->done_count, now());
+    pod->has_left |= host->done_command == pod->leave_command;
+}
+
+static void start_agent(struct pod *pod)
+{
+    const struct local_jobs_driver driver = {.context = pod,
+                                             .member_list = member_list,
+                                             .notify = notify,
+                                             .set_tag = set_tag,
+                                             .publish_tags = publish_tags,
+                                             .request_lease = request_lease,
+                                             .log = write_log};
+    struct serf_config config;
+    uint8_t seed[RANDOM_SEED_SIZE];
+    char name[32];
+    uint32_t number = (uint32_t)(pod - world.pods);
+    serf_config_init_agent(&config, swim_config_lan);
+    snprintf(name, sizeof name, "web-%u-%u", (unsigned)world.options.seed, number);
+    pod->host = network_start(world.network, number, name, &config);
+    host_retry_join(world.network, pod->host, "headless", 0);
+    random_bytes(&world.network->random, seed, sizeof seed);
+    pod->jobs = local_jobs_new(&driver, pod->host->serf, seed);
+    assert_non_null(pod->jobs);
+    world_trace(pod, "agent starts", "");
+}
+
+static void end_stream(struct client *client)
+{
+    client->candidate = NULL;
+    begin_stop(client);
+}
+
+void pod_kill_agent(struct pod *pod, uint64_t absence)
+{
+    world_trace(pod, "agent exits", "");
+    for_each_client(pod, end_stream);
+    local_jobs_free(pod->jobs);
+    pod->jobs = NULL;
+    text_map_fini(&pod->tags);
+    number_map_fini(&pod->lease_commands);
+    network_kill(world.network, pod->host);
+    pod->is_shutting_down = pod->has_left = false;
+    pod->leave_command = 0;
+    pod->restarts_at = now() + absence;
+}
+
+static void tick_agent(struct pod *pod)
+{
+    bool is_working = false;
+    for (size_t worker = 0; worker < WORKERS; worker++)
+        for (size_t job = 0; job < world.options.jobs; job++) {
+            struct client *client = &pod->workers[worker].clients[job];
+            serve_client(client, now() >= pod->workers[worker].returns_at);
+            is_working |= client->is_working;
+        }
+    pod->is_shutting_down |= pod->is_deleted && !is_working;
+    local_jobs_set_shutdown(pod->jobs, pod->is_shutting_down);
+    local_jobs_follow_members(pod->jobs, now());
+    if (now() >= local_jobs_next_step(pod->jobs)) {
+        local_jobs_step(pod->jobs, now());
+        host_drain(world.network, pod->host);
+    }
+    if (pod->is_shutting_down && pod->leave_command == 0 &&
+        local_jobs_are_handed_over(pod->jobs, now())) {
+        pod->leave_command = serf_leave(pod->host->serf, now());
+        host_drain(world.network, pod->host);
+    }
+    if (pod->has_left)
+        pod_kill_agent(pod, SECONDS(1));
+}
+
+static void tick_pod(struct pod *pod)
+{
+    for_each_client(pod, tick_client);
+    if (!pod->jobs && !pod->is_deleted && now() >= pod->restarts_at)
+        start_agent(pod);
+    if (pod->jobs && !pod->host->paused)
+        tick_agent(pod);
+    if (now() >= pod->resumes_at) /* it reads its datagrams first, as the agent does */
+        pod->host->paused = false;
+}
+
+/* --- what happens to pods --- */
+
+struct pod *pod_add(void)
+{
+    struct pod *pod = &world.pods[world.pod_count++];
+    for (size_t worker = 0; worker < WORKERS; worker++)
+        for (size_t job = 0; job < JOBS_MAX; job++)
+            pod->workers[worker].clients[job] = (struct client){.pod = pod, .job = job};
+    start_agent(pod);
+    return pod;
+}
+
+void pod_stop_workers(struct pod *pod, uint64_t absence)
+{
+    world_trace(pod, "workers stop", "");
+    for_each_client(pod, begin_stop);
+    for (size_t worker = 0; worker < WORKERS; worker++)
+        pod->workers[worker].returns_at = now() + absence;
+}
+
+void pod_delete(struct pod *pod)
+{
+    pod_stop_workers(pod, FOREVER);
+    pod->is_deleted = true;
+}
+
+void pod_kill_worker(struct pod *pod, size_t worker, uint64_t absence)
+{
+    world_trace(pod, "worker is killed", "");
+    for (size_t job = 0; job < world.options.jobs; job++)
+        end_work(&pod->workers[worker].clients[job]);
+    pod->workers[worker].returns_at = now() + absence;
+}
+
+void pod_restart_agent_gracefully(struct pod *pod)
+{
+    world_trace(pod, "agent shuts down", "");
+    pod->is_shutting_down = true;
+}
+
+void pod_hang_agent(struct pod *pod, uint64_t duration)
+{
+    world_trace(pod, "agent hangs", "");
+    pod->host->paused = true;
+    pod->resumes_at = now() + duration;
+}
+
+void pod_set_maintenance(struct pod *pod, bool is_on)
+{
+    set_tag(pod, MAINTENANCE_TAG, is_on ? MAINTENANCE_NO_REASON : NULL, false);
+    publish_tags(pod);
+    host_drain(world.network, pod->host);
+}
+
+void pod_isolate(struct pod *pod)
+{
+    world_trace(pod, "is isolated", "");
+    for (size_t i = 0; i < world.pod_count; i++)
+        if (&world.pods[i] != pod)
+            network_cut(world.network, pod->host, world.pods[i].host, true, true);
+}
+
+/* --- the world --- */
+
+void world_run(uint64_t duration)
+{
+    for (uint64_t end = now() + duration; now() < end;) {
+        network_run(world.network, TICK_NS);
+        for (size_t i = 0; i < world.pod_count; i++)
+            tick_pod(&world.pods[i]);
+    }
+}
+
+struct client *world_runner(size_t job)
+{
+    for (size_t i = 0; i < world.pod_count; i++)
+        for (size_t worker = 0; worker < WORKERS; worker++)
+            if (world.pods[i].workers[worker].clients[job].is_working)
+                return &world.pods[i].workers[worker].clients[job];
+    return NULL;
+}
+
+void world_assert_all_jobs_run(void)
+{
+    for (size_t job = 0; job < world.options.jobs; job++)
+        if (world.runners[job] != 1 || world_runner(job)->stops_at != 0)
+            fail_msg("seed %llu: shard-%zu has %u runners at %.2f, or is still moving",
+                     (unsigned long long)world.options.seed, job, world.runners[job],
+                     (double)now() / 1e9);
+}
+
+void world_start(struct world_options options)
+{
+    memset(&world, 0, sizeof world);
+    world.options = options;
+    world.network = network_new(options.seed);
+    world.network->look_at_command = on_command_done;
+    world.network->watch = true;
+    while (world.pod_count < options.pods)
+        pod_add();
+    world_run(SECONDS(40));
+    world_assert_all_jobs_run();
+    world.longest_vacancy = 0;
+}
+
+void world_end(void)
+{
+    for (size_t i = 0; i < world.pod_count; i++)
+        if (world.pods[i].jobs)
+            pod_kill_agent(&world.pods[i], 0);
+    network_free(world.network);
+}

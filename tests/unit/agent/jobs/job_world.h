@@ -1,0 +1,93 @@
+/* A simulated application: pods with worker processes that stand for jobs, by the manual's rules.
+ *
+ * Each pod has a real core on the virtual network, and the agent's real decisions (local_jobs.h).
+ * The world knows nothing of elections. It only counts the clients that are working, and fails the
+ * test when a job gets a second one. With JOB_TRACE set, it prints what happens. */
+#ifndef TESTS_JOB_WORLD_H
+#define TESTS_JOB_WORLD_H
+
+#include "local_jobs.h"
+#include "number_map.h"
+#include "virtual_network.h"
+
+enum { WORKERS = 3, JOBS_MAX = 32 };
+
+#define MILLISECONDS(n) ((uint64_t)(n) * NANOSECONDS_PER_MS)
+
+struct client {
+    struct pod *pod;
+    size_t job;
+    struct job_candidate *candidate; /* the agent's end of the connection, or NULL */
+    bool is_connected;               /* the client's end */
+    bool is_working;
+    uint64_t stops_at; /* 0 unless it is stopping */
+    uint64_t heard_at, run;
+    enum job_reason reason; /* the last one */
+    unsigned heartbeats;
+};
+
+struct worker {
+    struct client clients[JOBS_MAX];
+    uint64_t returns_at; /* it makes no connection until then */
+};
+
+struct pod {
+    struct host *host;
+    struct local_jobs *jobs; /* NULL while the agent is down */
+    struct text_map tags;
+    struct worker workers[WORKERS];
+    struct number_map lease_commands;
+    uint64_t resumes_at, restarts_at; /* of its agent; 0 for never */
+    bool is_shutting_down;
+    uint32_t leave_command;
+    bool has_left;
+    bool is_deleted; /* its agent shuts down once the workers have stopped */
+    bool is_broken;  /* every run fails */
+    unsigned starts, warnings;
+};
+
+struct world_options {
+    uint64_t seed;
+    size_t pods, jobs;
+    const char *query;      /* of each request */
+    uint64_t stop_time;     /* that a client needs */
+    bool closes_on_silence; /* before it has stopped, as some HTTP libraries do */
+    bool allows_overlap;
+};
+
+extern struct world {
+    struct world_options options;
+    struct network *network;
+    struct pod pods[HOSTS_MAX];
+    size_t pod_count;
+    unsigned runners[JOBS_MAX];
+    uint64_t vacant_since[JOBS_MAX];
+    uint64_t longest_vacancy; /* of any job, once it has run */
+} world;
+
+/* Starts the pods at once, and runs until each job has settled on one runner. */
+void world_start(struct world_options options);
+void world_end(void);
+void world_run(uint64_t duration);
+void world_trace(const struct pod *pod, const char *what, const char *detail);
+/* Fails unless each job has exactly one runner. */
+void world_assert_all_jobs_run(void);
+/* Returns a client that is working on the job, or NULL. */
+struct client *world_runner(size_t job);
+
+struct pod *pod_add(void);
+/* Stops the workers gracefully. They come back after `absence`. */
+void pod_stop_workers(struct pod *pod, uint64_t absence);
+/* As Kubernetes does it: the workers stop, and then the agent leaves. */
+void pod_delete(struct pod *pod);
+void pod_kill_worker(struct pod *pod, size_t worker, uint64_t absence);
+/* These three leave the workers running. */
+void pod_kill_agent(struct pod *pod, uint64_t absence);
+void pod_restart_agent_gracefully(struct pod *pod);
+void pod_hang_agent(struct pod *pod, uint64_t duration);
+void pod_set_maintenance(struct pod *pod, bool is_on);
+void pod_isolate(struct pod *pod);
+
+#define FOREVER SECONDS(1000000)
+
+#endif
