@@ -1,0 +1,147 @@
+// Requests to the agent's HTTP API.
+"use strict";
+
+const http = require("node:http");
+const { text } = require("node:stream/consumers");
+const { BusyError, CserfError, TooLargeError, UnavailableError, toCserfError } = require("./errors.js");
+const { within } = require("./timers.js");
+
+/** @typedef {Record<string, any>} Json An object from the agent. */
+
+const SILENCE_TIMEOUT_MS = 5000; // The agent sends a heartbeat every two seconds.
+const BODY_SIZE_MAX = 65536; // the agent's limit, beyond which it may disconnect before we read its error
+/** @type {Record<string, typeof CserfError>} */
+const ERRORS = { 413: TooLargeError, 429: BusyError, 431: TooLargeError, 503: UnavailableError };
+
+/**
+ * Builds a request's URL. An array repeats its parameter, and undefined omits it.
+ * @param {string} route @param {string} name @param {Json} parameters
+ */
+function url(route, name, { tags = {}, ...parameters } = {}) {
+  const query = new URLSearchParams();
+  const tag = Object.entries(tags).map(([key, expression]) => `${key}=${expression}`);
+  for (const [key, values] of Object.entries({ tag: tag.sort(), ...parameters })) {
+    for (const value of [values ?? []].flat()) query.append(key, value);
+  }
+  return name ? `/v1/${route}/${encodeURIComponent(name)}?${query}` : `/v1/${route}?${query}`;
+}
+
+/**
+ * Waits for input from the agent. A timeout leaves the connection open.
+ * @template T
+ * @param {number} timeoutMs @param {Promise<T>} input
+ */
+async function receive(timeoutMs, input) {
+  const result = await within(timeoutMs, input);
+  if (result === undefined) throw new UnavailableError(`the agent has not responded for ${timeoutMs} ms`, "disconnected");
+  return result;
+}
+
+/** A response that consists of server-sent events. */
+class Stream {
+  lastEventId = "";
+  #partialEvent = "";
+  #response;
+  #chunks;
+
+  /** @param {http.IncomingMessage} response */
+  constructor(response) {
+    this.#response = response.setEncoding("utf8");
+    this.#chunks = response[Symbol.asyncIterator]();
+  }
+
+  /** Whether data or the end of the connection is waiting to be read. */
+  get hasInput() {
+    return this.#response.readableLength > 0 || this.#response.destroyed;
+  }
+
+  /**
+   * Waits for more records. A heartbeat has none.
+   * @returns {Promise<Json[]>}
+   */
+  async read(timeoutMs = SILENCE_TIMEOUT_MS) {
+    const { value, done } = await receive(timeoutMs, this.#chunks.next());
+    if (done) throw new UnavailableError("the agent has closed the connection", "disconnected");
+    const events = (this.#partialEvent + value).split("\n\n");
+    this.#partialEvent = events.pop() ?? "";
+    const records = [];
+    for (const line of events.flatMap((event) => event.split("\n"))) {
+      if (line.startsWith("data: ")) records.push(JSON.parse(line.slice("data: ".length)));
+      if (line.startsWith("id: ")) this.lastEventId = line.slice("id: ".length);
+    }
+    return records;
+  }
+
+  close() {
+    this.#response.destroy();
+  }
+}
+
+class Agent {
+  // Unlike the global pool, a pool of our own never sends the token through a proxy.
+  #pool = new http.Agent({ keepAlive: true, maxFreeSockets: 2 });
+  #endpoint;
+  #headers;
+
+  /** @param {string} address @param {string} token */
+  constructor(address, token) {
+    const [valid, socketPath, host, port] = /^(?:unix:(.+)|\[?([\w.:%-]*)\]?:(\d+))$/.exec(address) ?? [];
+    if (!valid || Number(port) > 65535) {
+      throw new TypeError(`invalid agent address "${address}": expected HOST:PORT or unix:PATH`);
+    }
+    if (/\p{Cc}/u.test(token)) throw new TypeError("the agent's token contains a control character, such as a newline");
+    this.#endpoint = { socketPath, host, port, autoSelectFamily: true };
+    this.#headers = { Host: "localhost", Authorization: `Bearer ${Buffer.from(token).toString("latin1")}` };
+  }
+
+  /**
+   * Opens a stream on a connection of its own, which close() does not affect.
+   * @param {string} method @param {string} path
+   */
+  async open(method, path, lastEventId = "") {
+    const headers = lastEventId ? { ...this.#headers, "Last-Event-ID": lastEventId } : this.#headers;
+    const options = { method, path, headers, agent: new http.Agent() };
+    return this.#request(options, undefined, SILENCE_TIMEOUT_MS, async (response) => new Stream(response));
+  }
+
+  /**
+   * Makes a request once, and returns the response's lines of JSON. The timeout is a query's.
+   * @param {string} path @param {Buffer} body
+   * @returns {Promise<Json[]>}
+   */
+  async post(path, body, timeoutMs = 0) {
+    if (body.length > BODY_SIZE_MAX) {
+      throw new TooLargeError(`a payload of ${body.length} bytes exceeds the limit of ${BODY_SIZE_MAX} for any request; ` +
+        "an event must also fit user_event_size_limit, 512 by default", "too-large");
+    }
+    const options = { method: "POST", path, headers: this.#headers, agent: this.#pool };
+    const lines = await this.#request(options, body, timeoutMs + SILENCE_TIMEOUT_MS, text);
+    return lines.split("\n").filter(Boolean).map((line) => JSON.parse(line));
+  }
+
+  close() {
+    this.#pool.destroy();
+  }
+
+  /**
+   * @template T
+   * @param {http.RequestOptions} options @param {Buffer | undefined} body @param {number} timeoutMs
+   * @param {(response: http.IncomingMessage) => Promise<T>} consume
+   */
+  async #request(options, body, timeoutMs, consume) {
+    const request = http.request({ ...this.#endpoint, ...options });
+    try {
+      const response = await receive(timeoutMs, new Promise((resolve, reject) => {
+        request.on("response", resolve).on("error", reject).end(body);
+      }));
+      if (response.statusCode < 300) return await receive(timeoutMs, consume(response));
+      const refusal = JSON.parse(await receive(timeoutMs, text(response)));
+      throw new (ERRORS[response.statusCode] ?? CserfError)(refusal.error, refusal.code);
+    } catch (error) {
+      request.destroy();
+      throw toCserfError(error);
+    }
+  }
+}
+
+module.exports = { Agent, SILENCE_TIMEOUT_MS, Stream, url };

@@ -1,0 +1,264 @@
+// The application's handle on the cluster. index.d.ts documents its methods.
+"use strict";
+
+const { inspect } = require("node:util");
+const { Agent, url } = require("./agent.js");
+const { Cache } = require("./cache.js");
+const { Emitter } = require("./emitter.js");
+const { BusyError, CserfError, UnavailableError, toCserfError } = require("./errors.js");
+const { Job } = require("./job.js");
+const { Outbox } = require("./outbox.js");
+const { Peers } = require("./peers.js");
+const { Standalone } = require("./standalone.js");
+const { backOff, within } = require("./timers.js");
+const { Watch, watchUrl } = require("./watch.js");
+
+/** @import * as api from ".." */
+/** @import { Json } from "./agent.js" */
+
+const SEND_TIMEOUT_MS = 5000;
+const QUEUED_EVENTS_MAX = 16384;
+const NAME_SIZE_MAX = 128;
+// These two keep the request for the watch within the agent's limits.
+const WATCHED_NAMES_MAX = 200;
+const WATCH_URL_SIZE_MAX = 7000;
+
+/** @param {string} name */
+function checked(name) {
+  if (typeof name === "string" && /^\P{Cc}+$/u.test(name) && Buffer.byteLength(name) <= NAME_SIZE_MAX) return name;
+  throw new TypeError(`invalid name ${inspect(name)}: expected 1 to ${NAME_SIZE_MAX} bytes without control characters`);
+}
+
+/** @param {object} options What is left of an options object after the known ones. */
+function rejectUnknown(options) {
+  const [name] = Object.keys(options);
+  if (name) throw new TypeError(`unknown option "${name}"`);
+}
+
+/** @param {number | undefined} milliseconds */
+function duration(milliseconds) {
+  return milliseconds === undefined ? undefined : `${Math.round(milliseconds)}ms`;
+}
+
+/** @param {api.Payload} payload */
+function toBuffer(payload) {
+  if (typeof payload === "string" || ArrayBuffer.isView(payload)) return Buffer.from(payload);
+  throw new TypeError(`a payload must be a string or a Uint8Array, not ${inspect(payload)}`);
+}
+
+/** @param {Json} record */
+function toMessage(record) {
+  const payload = record.payload_base64 ? Buffer.from(record.payload_base64, "base64") : Buffer.from(record.payload ?? "");
+  return { payload, text: payload.toString() };
+}
+
+class Cluster extends Emitter {
+  /** @type {Map<string, Outbox>} One for each cache, by the name of its event. */
+  #outboxes = new Map();
+  /** @type {Map<string, { watch: Watch, peers: Peers }>} By URL. */
+  #peerLists = new Map();
+  /** @type {Set<Job>} */
+  #jobs = new Set();
+  /** @type {Promise<unknown>} */
+  #lastSend = Promise.resolve();
+  #queuedEvents = 0;
+  #acceptedAt = 0;
+  /** @type {Promise<void> | undefined} */
+  #closing;
+  #closed = false;
+  #agent;
+  #logger;
+  #watch;
+  /** Emits "user NAME" and "query NAME". */
+  #subscribers;
+  /** Aborting a job's signal also kills the child processes that were spawned with it. */
+  #closeJobs = () => Promise.all([...this.#jobs].map((job) => job.close()));
+
+  /** @param {api.ConnectOptions} options @returns {Promise<api.Cluster>} */
+  static async connect(options = {}) {
+    if (typeof options !== "object") throw new TypeError("connect() takes an object, such as { address }");
+    const cluster = new Cluster(options);
+    await cluster.#watch.attempted;
+    return cluster;
+  }
+
+  /** @param {api.ConnectOptions} options */
+  constructor({ address, token, standalone = false, logger = console, ...unknown }) {
+    super(logger);
+    rejectUnknown(unknown);
+    // "false" from the environment would run every job everywhere.
+    if (typeof standalone !== "boolean") throw new TypeError(`standalone must be true or false, not ${inspect(standalone)}`);
+    address ||= process.env.SERF_RPC_ADDR || "127.0.0.1:7373";
+    token ||= process.env.SERF_RPC_AUTH || "none";
+    this.#agent = standalone ? new Standalone((record) => void this.#watch.emit("record", record)) : new Agent(address, token);
+    this.#logger = logger;
+    this.#subscribers = new Emitter(logger).setMaxListeners(0);
+    this.#watch = new Watch(this.#agent, logger, watchUrl([])).setMaxListeners(0);
+    this.#watch.on("record", (record) => {
+      if (record.event === "reset") this.emit("reset", record.reason);
+      else this.#subscribers.emit(`${record.event} ${record.name}`, record);
+    });
+    this.#watch.on("state", (state, previous) => {
+      if (state !== previous && previous === "disconnected") this.emit("connect");
+      if (state !== previous && state === "disconnected") this.emit("disconnect");
+    });
+    process.on("exit", this.#closeJobs);
+  }
+
+  get name() {
+    return this.#watch.memberName;
+  }
+
+  get connected() {
+    return this.#watch.state !== "disconnected";
+  }
+
+  /** @type {api.Cluster["cache"]} */
+  cache(name, store) {
+    this.#checkOpen();
+    const eventName = `invalidate:${checked(name)}`;
+    if (![store?.get, store?.set, store?.delete, store?.clear].every((method) => typeof method === "function")) {
+      throw new TypeError("a cache needs a store with get, set, delete and clear, such as a Map");
+    }
+    if (this.#outboxes.has(eventName)) throw new TypeError(`the cache "${name}" already exists; create it once, and share it`);
+    this.#updateWatch(eventName);
+    const outbox = new Outbox(this.#agent, this.#logger, eventName);
+    this.#outboxes.set(eventName, outbox);
+    return new Cache(eventName, store, this.#watch, outbox, this.#logger);
+  }
+
+  /** @type {api.Cluster["job"]} */
+  job(name, work, { service, tags, alive, delay, stopTimeout = 5000, ...unknown } = {}) {
+    this.#checkOpen();
+    rejectUnknown(unknown);
+    const path = url("job", checked(name), { service, tags, alive, delay: duration(delay), stop_timeout: duration(stopTimeout) });
+    return new Job(this.#agent, this.#logger, this.#jobs, { name, path, work, stopTimeout });
+  }
+
+  /** @type {api.Cluster["peers"]} */
+  async peers({ service, tags, ...unknown } = {}) {
+    this.#checkOpen();
+    rejectUnknown(unknown);
+    const path = watchUrl([], { service, tags });
+    const watch = this.#peerLists.get(path)?.watch ?? new Watch(this.#agent, this.#logger, path);
+    const peers = this.#peerLists.get(path)?.peers ?? new Peers(watch, this.#logger);
+    this.#peerLists.set(path, { watch, peers });
+    await watch.attempted;
+    if (watch.error?.code !== "invalid-parameter") return peers;
+    this.#peerLists.delete(path);
+    watch.close();
+    throw watch.error;
+  }
+
+  /** @type {api.Cluster["send"]} */
+  async send(name, payload = "") {
+    const path = url("event", checked(name));
+    const body = toBuffer(payload);
+    const queuedAt = performance.now();
+    if (this.#queuedEvents >= QUEUED_EVENTS_MAX) throw new BusyError(`${QUEUED_EVENTS_MAX} events are already waiting`, "busy");
+    this.#queuedEvents++;
+    // Events go out one at a time, so that a burst needs one connection and backs off as a whole.
+    // They time out only if the queue makes no progress.
+    const sent = this.#lastSend.then(async () => {
+      await this.#post(path, body, Math.max(queuedAt, this.#acceptedAt));
+      this.#acceptedAt = performance.now();
+    });
+    this.#lastSend = sent.catch(() => {}).finally(() => this.#queuedEvents--);
+    await sent;
+  }
+
+  /** @type {api.Cluster["subscribe"]} */
+  subscribe(name, callback) {
+    return this.#listen("user", name, callback, (record) => callback({ ...toMessage(record), name, ltime: record.ltime }));
+  }
+
+  /** @type {api.Cluster["ask"]} */
+  async ask(name, payload = "", { service, tags, nodes, timeout = 5000, ...unknown } = {}) {
+    rejectUnknown(unknown);
+    if (nodes?.length === 0) return []; // The agent would take an empty list to mean all members.
+    const path = url("query", checked(name), { service, tags, node: nodes, timeout: duration(timeout) });
+    const records = await this.#post(path, toBuffer(payload), performance.now(), timeout);
+    return records.map((record) => ({ ...toMessage(record), member: record.from, error: record.error }));
+  }
+
+  /** @type {api.Cluster["answer"]} */
+  answer(name, callback) {
+    return this.#listen("query", name, callback, async (record) => {
+      const answer = await callback({ ...toMessage(record), name, sender: record.from });
+      if (answer === undefined || answer === null) return;
+      await this.#agent.post(url("response", record.id), toBuffer(answer)).catch((error) => {
+        if (error.code !== "already-answered" && error.code !== "query-ended") throw error;
+      });
+    });
+  }
+
+  async flush() {
+    const invalidations = [...this.#outboxes.values()].map((outbox) => outbox.draining);
+    return Boolean(await within(SEND_TIMEOUT_MS, Promise.all([this.#lastSend, ...invalidations])));
+  }
+
+  close() {
+    this.#closing ??= this.#shutDown();
+    return this.#closing;
+  }
+
+  async #shutDown() {
+    await this.#closeJobs();
+    if (!(await this.flush())) this.#logger.error("cserf: Closing with events or invalidations that the agent has not accepted");
+    this.#closed = true;
+    this.#watch.close();
+    for (const { watch } of this.#peerLists.values()) watch.close();
+    for (const outbox of this.#outboxes.values()) outbox.closed = true;
+    this.#agent.close();
+    process.off("exit", this.#closeJobs);
+  }
+
+  #checkOpen() {
+    if (this.#closing) throw new CserfError("the cluster has been closed", "closed");
+  }
+
+  /** @param {"user" | "query"} kind @param {string} name @param {unknown} callback @param {(record: Json) => unknown} listener */
+  #listen(kind, name, callback, listener) {
+    this.#checkOpen();
+    if (typeof callback !== "function") throw new TypeError(`expected a function, not ${inspect(callback)}`);
+    this.#updateWatch(checked(name));
+    this.#subscribers.on(`${kind} ${name}`, listener);
+    return () => {
+      this.#subscribers.off(`${kind} ${name}`, listener);
+      if (!this.#closing) this.#updateWatch();
+    };
+  }
+
+  /** @param {string[]} added */
+  #updateWatch(...added) {
+    const subscribed = this.#subscribers.eventNames().map((topic) => String(topic).replace(/^(user|query) /, ""));
+    const names = new Set([...added, ...subscribed, ...this.#outboxes.keys()]);
+    const path = watchUrl([...names]);
+    if (names.size > WATCHED_NAMES_MAX || path.length > WATCH_URL_SIZE_MAX) {
+      throw new RangeError(`caches, subscriptions and answers are limited to ${WATCHED_NAMES_MAX} names ` +
+        `and ${WATCH_URL_SIZE_MAX} bytes in all; move the details into the payload`);
+    }
+    this.#watch.retarget(path);
+  }
+
+  /**
+   * Retries only what the agent has certainly not carried out, so nothing is sent twice.
+   * @param {string} path @param {Buffer} body @param {number} since
+   */
+  async #post(path, body, since, timeoutMs = 0) {
+    let error = new UnavailableError(`the agent has accepted no event for ${SEND_TIMEOUT_MS} ms`, "unavailable");
+    for (let failures = 0; performance.now() < since + SEND_TIMEOUT_MS; failures++) {
+      if (this.#closed) throw new CserfError("cannot send: the cluster has been closed", "closed");
+      try {
+        return await this.#agent.post(path, body, timeoutMs);
+      } catch (thrown) {
+        error = toCserfError(thrown);
+        if (!["busy", "unavailable", "unreachable"].includes(error.code)) break;
+      }
+      await backOff(failures);
+    }
+    throw error;
+  }
+}
+
+module.exports = { connect: Cluster.connect };

@@ -1,0 +1,184 @@
+// Work that one process of the cluster runs at a time.
+//
+// A process is a candidate for as long as its request to /v1/job is open. Closing that connection
+// hands the job over, so it stays open until the work has stopped, even if the agent seems to be gone.
+"use strict";
+
+const { once } = require("node:events");
+const { setImmediate: nextTurn, setTimeout: sleep } = require("node:timers/promises");
+const { inspect } = require("node:util");
+const { Agent, url } = require("./agent.js");
+const { CserfError, toCserfError } = require("./errors.js");
+const { backOff, within } = require("./timers.js");
+
+/** @import * as api from ".." */
+/** @import { Stream } from "./agent.js" */
+/** @import { Standalone } from "./standalone.js" */
+
+const RUNNER_SILENCE_TIMEOUT_MS = 3000; // Other members count on a runner stopping after this time.
+const RETRY_INTERVAL_MS = 1000;
+const LIKELY_MISTAKES = ["unselected", "no-quorum", "tags-refused", "not-joined"];
+
+/** @param {api.StartStop} work @param {number} stopTimeoutMs @param {AbortSignal} signal */
+async function startAndStop(work, stopTimeoutMs, signal) {
+  const stop = async () => work.stop();
+  try {
+    await work.start();
+  } catch (error) {
+    await stop().catch(() => {}); // Part of the work may have started.
+    throw error;
+  }
+  if (!signal.aborted) await once(signal, "abort");
+  const deadline = performance.now() + stopTimeoutMs;
+  try {
+    await stop();
+  } catch (cause) {
+    // The work may still be running, so hold on to the job for as long as the agent allows.
+    let stopped = false;
+    while (!stopped && performance.now() + RETRY_INTERVAL_MS < deadline) {
+      await sleep(RETRY_INTERVAL_MS);
+      stopped = await stop().then(() => true, () => false);
+    }
+    throw new Error(`stop() threw ${cause}, so the work may still be running`, { cause });
+  }
+}
+
+class Job {
+  running = false;
+  /** @type {CserfError | undefined} */
+  error;
+  #closed = new AbortController();
+  /** Ends the current standby or run. */
+  #interrupt = () => {};
+  /** @type {Promise<void> | undefined} */
+  #handedOver;
+  #logger;
+  #work;
+  #stopTimeoutMs;
+
+  /**
+   * @param {Agent | Standalone} agent @param {api.Logger} logger @param {Set<Job>} openJobs
+   * @param {{ name: string, path: string, work: api.Run | api.StartStop, stopTimeout: number }} job
+   */
+  constructor(agent, logger, openJobs, { name, path, work, stopTimeout }) {
+    if (typeof work !== "function" && (typeof work?.start !== "function" || typeof work.stop !== "function")) {
+      throw new TypeError("a job needs either a function to run, or an object with start() and stop()");
+    }
+    this.name = name;
+    this.#logger = logger;
+    this.#work = typeof work === "function" ? work : startAndStop.bind(undefined, work, stopTimeout);
+    this.#stopTimeoutMs = stopTimeout;
+    openJobs.add(this);
+    this.#stand(agent, path).finally(() => openJobs.delete(this));
+  }
+
+  async close() {
+    this.#closed.abort();
+    this.#interrupt();
+    if (this.#handedOver) await within(this.#stopTimeoutMs, this.#handedOver);
+  }
+
+  /** @param {Agent | Standalone} agent @param {string} path */
+  async #stand(agent, path) {
+    let failures = 0;
+    await nextTurn(); // Even in standalone mode, job() returns before the work starts.
+    while (!this.#closed.signal.aborted) {
+      try {
+        await (agent instanceof Agent ? this.#standOnce(agent, path) : this.#runAlone());
+      } catch (error) {
+        failures = this.error ? failures + 1 : 0;
+        this.#note(toCserfError(error));
+        await backOff(failures, this.#closed.signal);
+      }
+    }
+  }
+
+  /** @param {CserfError} error */
+  #note(error) {
+    if (error.code === "not-found") error = new CserfError("jobs need cserf 0.14.0 or later; upgrade the agent", "agent-too-old");
+    if (this.#closed.signal.aborted || error.code === this.error?.code) return;
+    this.#logger.error(`cserf: Job "${this.name}" cannot run in this process: ${error.message}`);
+    this.error = error;
+    if (error.code === "invalid-parameter") this.#closed.abort();
+  }
+
+  async #runAlone() {
+    this.#handedOver = this.#run(new AbortController(), async () => {});
+    await this.#handedOver;
+    await sleep(RETRY_INTERVAL_MS, undefined, { signal: this.#closed.signal });
+  }
+
+  /** @param {Agent} agent @param {string} path */
+  async #standOnce(agent, path) {
+    const stream = await agent.open("POST", path);
+    this.error = undefined;
+    try {
+      const runId = await this.#standBy(stream);
+      if (!runId || this.#closed.signal.aborted) return;
+      const stopping = new AbortController();
+      this.#abortWhenTold(stream, stopping);
+      this.#handedOver = this.#run(stopping, (failure) => agent.post(url("job-failure", runId), Buffer.from(failure)));
+      await this.#handedOver;
+    } finally {
+      stream.close();
+    }
+  }
+
+  /**
+   * Waits for "start", and returns the run's ID, or "" if there is to be no run.
+   * @param {Stream} stream
+   */
+  async #standBy(stream) {
+    this.#interrupt = () => stream.close();
+    let runId = "";
+    while (!this.#closed.signal.aborted && (!runId || stream.hasInput)) {
+      for (const { event, id, reason, message } of await stream.read()) {
+        if (event === "stop") return "";
+        if (event === "start") runId = id;
+        if (LIKELY_MISTAKES.includes(reason)) this.#logger.warn(`cserf: Job "${this.name}" is on standby: ${message}`);
+      }
+      // If the event loop was blocked, a "stop" or the end of the stream may be waiting behind the
+      // "start". The end shows after this turn, one to read it, and one to close the socket.
+      for (let turn = 0; runId && turn < 3; turn++) await nextTurn();
+    }
+    return runId;
+  }
+
+  /** @param {Stream} stream @param {AbortController} stopping */
+  async #abortWhenTold(stream, stopping) {
+    try {
+      while (!stopping.signal.aborted) {
+        const records = await stream.read(RUNNER_SILENCE_TIMEOUT_MS);
+        if (records.some((record) => record.event === "stop")) stopping.abort();
+      }
+    } catch (error) {
+      if (!stopping.signal.aborted) this.#logger.warn(`cserf: Stopping job "${this.name}": ${toCserfError(error).message}`);
+      stopping.abort();
+    }
+  }
+
+  /** @param {AbortController} stopping @param {(failure: string) => Promise<unknown>} report */
+  async #run(stopping, report) {
+    const aborted = once(stopping.signal, "abort");
+    const complaint = `cserf: Job "${this.name}" has not stopped within ${this.#stopTimeoutMs} ms, and may run twice`;
+    const overdue = aborted.then(() => setTimeout(() => this.#logger.error(complaint), this.#stopTimeoutMs));
+    this.#interrupt = () => stopping.abort();
+    this.running = true;
+    let failure;
+    try {
+      await this.#work.call(undefined, stopping.signal);
+      await aborted; // The function may have left timers or listeners running.
+    } catch (/** @type {any} */ error) {
+      if (!stopping.signal.aborted || error?.name !== "AbortError") failure = inspect(error);
+    }
+    stopping.abort();
+    clearTimeout(await overdue);
+    this.running = false;
+    if (failure) {
+      this.#logger.error(`cserf: Job "${this.name}" has failed: ${failure}`);
+      await report(failure.split("\n")[0].slice(0, 200)).catch(() => {});
+    }
+  }
+}
+
+module.exports = { Job };

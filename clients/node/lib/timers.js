@@ -1,0 +1,30 @@
+// Backoff and timeouts.
+"use strict";
+
+const timers = require("node:timers/promises");
+
+/**
+ * Waits before another attempt, unless the signal aborts. Jitter keeps workers from retrying together.
+ * @param {number} failures @param {AbortSignal} [signal]
+ */
+function backOff(failures, signal) {
+  const delayMs = Math.min(25 * 2 ** failures, 1000) * (1 - Math.random() / 2);
+  return timers.setTimeout(delayMs, undefined, { signal }).catch(() => {});
+}
+
+/**
+ * Resolves like `promise`, or to undefined after the timeout.
+ * @template T
+ * @param {number} timeoutMs @param {Promise<T>} promise
+ * @returns {Promise<T | undefined>}
+ */
+function within(timeoutMs, promise) {
+  return new Promise((resolve, reject) => {
+    // After the event loop was blocked, timers fire before the waiting input is read. Without
+    // setImmediate, the application's own stall would look like a hung agent.
+    const timer = setTimeout(() => setImmediate(resolve, undefined), timeoutMs);
+    promise.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
+module.exports = { backOff, within };

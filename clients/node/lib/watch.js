@@ -1,0 +1,120 @@
+// A stream from /v1/watch that reconnects, and resumes where it left off.
+"use strict";
+
+const { EventEmitter, once } = require("node:events");
+const { Agent, SILENCE_TIMEOUT_MS, url } = require("./agent.js");
+const { toCserfError } = require("./errors.js");
+const { MEMBERS } = require("./standalone.js");
+const { backOff, within } = require("./timers.js");
+
+/** @import * as api from ".." */
+/** @import { Json, Stream } from "./agent.js" */
+/** @import { Standalone } from "./standalone.js" */
+
+const STARTUP_TIMEOUT_MS = 2000;
+const DISCONNECTED = { event: "member-list", member_list: "disconnected" };
+
+/** @param {string[]} names @param {api.Filter} [filter] */
+function watchUrl(names, filter) {
+  // Without any name, the agent would send all events, and rollouts would wait for our answer.
+  return url("watch", "", { event: names.length > 0 ? names.sort() : "cserf:none", ...filter });
+}
+
+/**
+ * Emits each "record", and "state" for those that have the state of the member list. Losing the
+ * agent is reported like any other change of that state, which is then "disconnected".
+ */
+class Watch extends EventEmitter {
+  /** @type {string | undefined} */
+  memberName;
+  /** @type {api.CserfError | undefined} */
+  error;
+  attempted = within(STARTUP_TIMEOUT_MS, once(this, "state"));
+  /** @type {api.Peers["state"]} */
+  #state = "disconnected";
+  /** @type {Stream | undefined} */
+  #stream;
+  #closed = new AbortController();
+  #lastEventId = "";
+  #silentAt = Infinity;
+  #path;
+
+  /** @param {Agent | Standalone} agent @param {api.Logger} logger @param {string} path */
+  constructor(agent, logger, path) {
+    super();
+    this.#path = path;
+    if (agent instanceof Agent) this.#run(agent, logger);
+    else queueMicrotask(() => this.#deliver(MEMBERS));
+  }
+
+  get state() {
+    // After the event loop was blocked, a caller can get here before the stream has been read.
+    return performance.now() < this.#silentAt ? this.#state : "disconnected";
+  }
+
+  /**
+   * Reconnects with other filters. The agent replays whatever arrives in between.
+   * @param {string} path
+   */
+  retarget(path) {
+    if (path === this.#path) return;
+    this.#path = path;
+    this.#stream?.close();
+    this.#stream = undefined;
+  }
+
+  close() {
+    this.#closed.abort();
+    this.retarget("");
+    this.#deliver(DISCONNECTED);
+  }
+
+  /** @param {Agent} agent @param {api.Logger} logger */
+  async #run(agent, logger) {
+    let failures = 0;
+    while (!this.#closed.signal.aborted) {
+      const error = await this.#follow(agent, this.#path).catch(toCserfError);
+      if (!error) continue;
+      if (error.code !== this.error?.code) logger.warn(`cserf: Cannot watch the cluster, and will keep trying: ${error.message}`);
+      failures = this.error ? failures + 1 : 0;
+      this.error = error;
+      this.#deliver(DISCONNECTED);
+      await backOff(failures, this.#closed.signal);
+    }
+  }
+
+  /**
+   * Reads one connection. Returns if retarget() has replaced it, and throws if it fails.
+   * @param {Agent} agent @param {string} path
+   */
+  async #follow(agent, path) {
+    const stream = await agent.open("GET", path, this.#lastEventId);
+    this.#stream = path === this.#path ? stream : undefined;
+    try {
+      while (stream === this.#stream) {
+        const records = await stream.read();
+        // A replaced connection must not advance the position past events that it filters out.
+        if (stream !== this.#stream) return;
+        this.error = undefined;
+        this.#lastEventId = stream.lastEventId || this.#lastEventId;
+        this.#silentAt = performance.now() + SILENCE_TIMEOUT_MS;
+        for (const record of records) this.#deliver(record);
+      }
+    } catch (error) {
+      if (stream === this.#stream) throw error;
+    } finally {
+      stream.close();
+    }
+  }
+
+  /** @param {Json} record */
+  #deliver(record) {
+    const previous = this.#state;
+    this.memberName = record.self ?? this.memberName;
+    this.#state = record.member_list ?? previous;
+    this.emit("record", record, previous);
+    if (record.member_list) this.emit("state", this.#state, previous);
+  }
+}
+
+module.exports = { Watch, watchUrl };

@@ -1,0 +1,108 @@
+"""Requests to the agent's HTTP API."""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+import socket
+from collections.abc import Mapping
+from urllib.parse import quote, urlencode
+
+from ._connection import SILENCE_TIMEOUT_S, Connection
+from ._errors import TooLargeError, UnavailableError
+from ._messages import Record
+from ._threads import lock
+
+BODY_SIZE_MAX = 65536  # the agent's limit, beyond which it may disconnect before we read its error
+IDLE_CONNECTIONS_MAX = 2
+
+
+def url(route: str, name: str = "", tags: Mapping[str, str] | None = None, **parameters: object) -> str:
+    """Builds a request's URL. A list repeats its parameter, and None omits it."""
+    path = f"/v1/{route}/{quote(name, safe='')}" if name else f"/v1/{route}"
+    if tags:
+        parameters["tag"] = [f"{key}={expression}" for key, expression in sorted(tags.items())]
+    given = {key: value for key, value in parameters.items() if value is not None}
+    return f"{path}?{urlencode(given, doseq=True)}" if given else path
+
+
+def duration(seconds: float | None) -> str | None:
+    return None if seconds is None else f"{round(seconds * 1000)}ms"
+
+
+def backoff(failures: int) -> float:
+    """Returns the seconds until the next attempt. Jitter keeps workers from retrying together."""
+    return min(0.025 * 2.0 ** min(failures, 6), 1) * random.uniform(0.5, 1)
+
+
+class Agent:
+    """The agent's address and token, and a few keep-alive connections to it."""
+
+    def __init__(self, address: str, token: str) -> None:
+        parts = re.fullmatch(r"unix:(.+)|\[?([\w.:%-]*)\]?:(\d+)", address)
+        if not parts or int(parts[3] or 0) > 65535:
+            raise ValueError(f"invalid agent address {address!r}: expected HOST:PORT or unix:PATH")
+        if not token.isprintable():
+            raise ValueError("the agent's token contains a control character, such as a newline")
+        self._address = address
+        self._path, self._host, self._port = parts.groups()
+        self._headers = f"Host: localhost\r\nAuthorization: Bearer {token}\r\n"
+        self._idle: list[Connection] = []
+
+    def open(self, method: str, target: str, body: bytes = b"", last_event_id: str = "",
+             timeout: float = SILENCE_TIMEOUT_S) -> Connection:
+        """Makes a request. The caller reads the response's body, and closes the connection."""
+        if len(body) > BODY_SIZE_MAX:
+            raise TooLargeError(f"a payload of {len(body)} bytes exceeds the limit of {BODY_SIZE_MAX} for any request; "
+                                "an event must also fit user_event_size_limit, 512 by default", "too-large")
+        head = f"{method} {target} HTTP/1.1\r\n{self._headers}Content-Length: {len(body)}\r\n"
+        if last_event_id:
+            head += f"Last-Event-ID: {last_event_id}\r\n"
+        connection = self._take_idle() or self._connect()
+        try:
+            connection.request(f"{head}\r\n".encode() + body, timeout)
+        except BaseException:
+            connection.close()
+            raise
+        return connection
+
+    def post(self, target: str, body: bytes, timeout: float = 0) -> list[Record]:
+        """Makes a request once, and returns the response's lines of JSON. `timeout` is a query's."""
+        connection = self.open("POST", target, body, timeout=timeout + SILENCE_TIMEOUT_S)
+        try:
+            lines = connection.read_body().splitlines()
+        except BaseException:
+            connection.close()
+            raise
+        with lock:
+            self._idle.append(connection)
+            self.close_idle(keep=IDLE_CONNECTIONS_MAX)
+        return [json.loads(line) for line in lines]
+
+    def close_idle(self, keep: int = 0) -> None:
+        with lock:
+            while len(self._idle) > keep:
+                self._idle.pop().close()
+
+    def _take_idle(self) -> Connection | None:
+        with lock:
+            while self._idle and self._idle[-1].has_input():  # The agent has closed it.
+                self._idle.pop().close()
+            return self._idle.pop() if self._idle else None
+
+    def _connect(self) -> Connection:
+        try:
+            if self._path:
+                return Connection(socket.AF_UNIX, self._path)
+            # "localhost" can have two addresses, of which the agent listens on one.
+            *others, last = socket.getaddrinfo(self._host.encode() or None, self._port, type=socket.SOCK_STREAM)
+            for family, *_, address in others:
+                try:
+                    return Connection(family, address)
+                except OSError:
+                    continue
+            return Connection(last[0], last[4])
+        except OSError as error:
+            raise UnavailableError(f"cannot reach the agent at {self._address}: {error}; "
+                                   "start it, or check SERF_RPC_ADDR", "unreachable") from error

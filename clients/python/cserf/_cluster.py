@@ -1,0 +1,359 @@
+"""The application's handle on the cluster, and its life cycle: connect, fork and close."""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import os
+import re
+import threading
+import time
+import weakref
+from collections.abc import Awaitable, Callable, Mapping, MutableMapping, Sequence
+from functools import partial
+from typing import Any
+
+from ._agent import Agent, backoff, duration, url
+from ._cache import Cache, Value
+from ._errors import CserfError
+from ._job import Job, run_until_stopped, start_and_stop
+from ._listeners import RESET, Listeners
+from ._messages import Event, Query, Record, Response, payload_of, to_bytes
+from ._outbox import CLEAR, Outbox
+from ._peers import Peers
+from ._standalone import Standalone
+from ._threads import Callback, lock, log
+from ._watch import STARTUP_TIMEOUT_S, Watch, watch_url
+
+SEND_TIMEOUT_S = 5
+NAME_SIZE_MAX = 128
+# These two keep the request for the watch within the agent's limits.
+WATCHED_NAMES_MAX = 200
+WATCH_URL_SIZE_MAX = 7000
+
+_open_clusters: set[Cluster] = set()
+
+
+def connect(address: str | None = None, *, token: str | None = None, standalone: bool = False) -> Cluster:
+    """Connects to the local agent. Call it once, at startup.
+
+    `address` is HOST:PORT or unix:PATH, and defaults to SERF_RPC_ADDR or 127.0.0.1:7373. `token`
+    defaults to SERF_RPC_AUTH. This also succeeds if the agent is down, or after two seconds if it
+    hangs. The client then keeps trying, and meanwhile caches nothing and runs no job.
+
+    With `standalone`, for unit tests and development, the process is a cluster of its own without
+    an agent. It runs every job, matches every filter, and receives its own events and queries.
+    """
+    if not isinstance(standalone, bool):  # "false" from the environment would run every job everywhere
+        raise TypeError(f"standalone must be True or False, not {standalone!r}")
+    address = address or os.environ.get("SERF_RPC_ADDR") or "127.0.0.1:7373"
+    token = token or os.environ.get("SERF_RPC_AUTH") or "none"
+    return Cluster(None if standalone else Agent(address, token))
+
+
+def _checked(name: str) -> str:
+    if not re.fullmatch(r"[^\x00-\x1f\x7f]+", name) or len(name.encode()) > NAME_SIZE_MAX:
+        raise ValueError(f"invalid name {name!r}: expected 1 to {NAME_SIZE_MAX} bytes without control characters")
+    return name
+
+
+class Cluster:
+    """A connection to the cluster, from connect().
+
+    Callbacks run one at a time, and their exceptions are logged. A plain function runs on a
+    background thread, and an async one on the event loop that registered it.
+
+    After a fork, caches, peers and callbacks work in both processes, over separate connections.
+    Jobs stay with the parent.
+    """
+
+    def __init__(self, agent: Agent | None) -> None:
+        self._agent: Agent | Standalone = agent or Standalone(self._handle)
+        self._watch = Watch(self._agent, watch_url(), self._handle)
+        self._subscribers = Listeners(self._update_watch)
+        self._responders = Listeners(self._update_watch)  # separate, so that a subscriber can ask()
+        self._caches: dict[str, Cache[Any]] = {}  # by the name of their event
+        self._peers: dict[str, Peers] = {}  # by URL
+        self._jobs: weakref.WeakSet[Job] = weakref.WeakSet()  # Its thread keeps an open job alive.
+        with lock:
+            self._start()
+            _open_clusters.add(self)
+        atexit.register(self.close)
+        self._watch.attempted.wait(STARTUP_TIMEOUT_S)
+
+    @property
+    def name(self) -> str | None:
+        """The local member's name, or None until the agent has first responded."""
+        return self._watch.member_name
+
+    @property
+    def connected(self) -> bool:
+        """Whether the agent responds."""
+        return self._watch.state != "disconnected"
+
+    def cache(self, name: str, mapping: MutableMapping[str, Value]) -> Cache[Value]:
+        """Returns a cache that empties `mapping` and keeps its values there. Leave all access to
+        the cache. The event "invalidate:NAME" drops the key in its payload, or all if it has none."""
+        event_name = f"invalidate:{_checked(name)}"
+        if not isinstance(mapping, MutableMapping):
+            raise TypeError(f"a cache needs a mutable mapping, such as a dict, not {mapping!r}")
+        with lock:
+            if event_name in self._caches:
+                raise ValueError(f"the cache {name!r} already exists; create it once, and share it")
+            self._watch_name(event_name)
+            self._caches[event_name] = Cache(mapping, self._watch, Outbox(self._agent, event_name))
+            return self._caches[event_name]
+
+    def job(self, name: str, run: Callable[[threading.Event], object] | Callable[[], Awaitable[object]] | None = None, *,
+            start: Callable[[], object] | None = None, stop: Callable[[], object] | None = None,
+            service: str | None = None, tags: Mapping[str, str] | None = None, alive: int | None = None,
+            delay: float | None = None, stop_timeout: float = 5) -> Job:
+        """Makes this process a candidate for a job that one process of the cluster runs at a time.
+
+        This is not a lock. A process that is suspended or outlasts `stop_timeout` can overlap with
+        its successor, and each side of a partition runs the job unless `alive` is a majority.
+
+        The work takes one of three forms:
+
+        - start() and stop(), plain or async, which return once the work has started or stopped.
+          stop() also follows a start() that raised, and is repeated if it raises itself.
+        - def run(stopping), which works on its own thread until that threading.Event is set.
+        - async def run(), which works until it is canceled.
+
+        If run() returns early, the process keeps the job. An exception is a failure, after which
+        the agent restarts or moves the job. The options are those of `serf run`, in seconds.
+        """
+        if run and not start and not stop:
+            work = partial(run_until_stopped, Callback(run))
+        elif start and stop and not run:
+            work = partial(start_and_stop, Callback(start), Callback(stop), stop_timeout)
+        else:
+            raise TypeError("a job needs either a function to run, or both start= and stop=")
+        target = url("job", _checked(name), tags, service=service, alive=alive,
+                     delay=duration(delay), stop_timeout=duration(stop_timeout))
+        with lock:
+            self._check_open()
+            job = Job(self._agent, name, target, work, stop_timeout)
+            self._jobs.add(job)
+        return job
+
+    def peers(self, service: str | None = None, tags: Mapping[str, str] | None = None) -> Peers:
+        """Returns the live list of members on which `service` is healthy, and whose tags match the
+        regular expressions in `tags`. The first call for a filter waits as connect() does."""
+        target = watch_url(service=service, tags=tags)
+        with lock:
+            self._check_open()
+            if target not in self._peers:
+                self._peers[target] = Peers(self._agent, target, self._subscribers)
+            peers = self._peers[target]
+        peers._watch.attempted.wait(STARTUP_TIMEOUT_S)
+        error = peers._watch.error
+        if error and error.code == "invalid-parameter":
+            with lock:
+                self._peers.pop(target, peers)._watch.close()
+            raise error
+        return peers
+
+    def send(self, name: str, payload: str | bytes = b"") -> None:
+        """Broadcasts an event, and returns once the local agent has accepted it.
+
+        Raises TooLargeError, or after five seconds of retries, BusyError or UnavailableError.
+        """
+        self._post(url("event", _checked(name)), to_bytes(payload))
+
+    async def asend(self, name: str, payload: str | bytes = b"") -> None:
+        """Like send(), without blocking the event loop."""
+        await asyncio.to_thread(self.send, name, payload)
+
+    def subscribe(self, name: str, callback: Callable[[Event], object]) -> Callable[[], None]:
+        """Calls back for each event of that name, including this process's own, and possibly those
+        of the last two seconds. Returns a function that cancels the subscription."""
+        with lock:
+            self._watch_name(_checked(name))
+            return self._subscribers.add(name, callback)
+
+    def on_reset(self, callback: Callable[[str], object]) -> Callable[[], None]:
+        """Calls back with a reason whenever events may have been missed, so that you can reload
+        what depends on them. Returns a function that cancels this."""
+        return self._subscribers.add(RESET, callback)
+
+    def ask(self, name: str, payload: str | bytes = b"", *, service: str | None = None,
+            tags: Mapping[str, str] | None = None, nodes: Sequence[str] | None = None,
+            timeout: float = 5) -> list[Response]:
+        """Sends a query, and returns a response for each selected member, once all have answered or
+        `timeout` seconds have passed. Fails as send() does."""
+        if nodes is not None and not nodes:
+            return []  # The agent would take an empty list to mean all members.
+        target = url("query", _checked(name), tags, service=service, node=nodes, timeout=duration(timeout))
+        records = self._post(target, to_bytes(payload), timeout)
+        return [Response(payload_of(record), record["from"], record.get("error")) for record in records]
+
+    async def aask(self, name: str, payload: str | bytes = b"", *, service: str | None = None,
+                   tags: Mapping[str, str] | None = None, nodes: Sequence[str] | None = None,
+                   timeout: float = 5) -> list[Response]:
+        """Like ask(), without blocking the event loop."""
+        return await asyncio.to_thread(self.ask, name, payload, service=service, tags=tags, nodes=nodes, timeout=timeout)
+
+    def answer(self, name: str,
+               callback: Callable[[Query], str | bytes | None | Awaitable[str | bytes | None]]) -> Callable[[], None]:
+        """Answers queries of that name with the callback's result, unless that is None. Among a
+        member's processes, the first answer wins. Returns a function that cancels this."""
+        with lock:
+            self._watch_name(_checked(name))
+            return self._responders.add(name, partial(self._respond, Callback(callback)))
+
+    def flush(self) -> bool:
+        """Waits up to five seconds for pending events and invalidations to reach the agent, and
+        returns whether none is left. Call it before os._exit(), as in a multiprocessing worker."""
+        deadline = time.monotonic() + SEND_TIMEOUT_S
+        with lock:
+            sent = self._request_ended.wait_for(lambda: self._requests == 0, SEND_TIMEOUT_S)
+            return sent and all(cache._outbox.flush(deadline) for cache in list(self._caches.values()))
+
+    def close(self) -> None:
+        """Stops the jobs and hands them over, flushes, and disconnects. A normal exit does this too."""
+        began = time.monotonic()
+        with lock:
+            if self not in _open_clusters:
+                return
+            self._closing = True
+            jobs = list(self._jobs)
+        for job in jobs:
+            job._withdraw()
+        for job in jobs:
+            job._wait_stopped(began)
+        with lock:
+            if not self.flush():
+                log.error("Closing with events or invalidations that the agent has not accepted")
+            _open_clusters.discard(self)
+            self._subscribers.close()
+            self._responders.close()
+            self._watch.close()
+            for peers in self._peers.values():
+                peers._watch.close()
+            for cache in self._caches.values():
+                cache._outbox.close()
+            self._agent.close_idle()
+        atexit.unregister(self.close)
+
+    async def aclose(self) -> None:
+        """Like close(), but keeps the event loop running, which async jobs need in order to stop."""
+        await asyncio.to_thread(self.close)
+
+    def __enter__(self) -> Cluster:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Cluster:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.aclose()
+
+    def _start(self) -> None:
+        """Sets up what belongs to one process. Threads do not survive a fork, so a child repeats it."""
+        self._closing = False
+        self._may_have_lost_events = False
+        self._requests = 0
+        self._request_ended = threading.Condition(lock)
+        self._agent.close_idle()
+        self._subscribers.start()
+        self._responders.start()
+        for job in self._jobs:
+            job._disown()
+        for event_name, cache in self._caches.items():
+            cache._outbox = Outbox(self._agent, event_name)
+        for peers in self._peers.values():
+            peers._watch.start()
+        self._watch.start()
+
+    def _check_open(self) -> None:
+        if self._closing:
+            raise CserfError("the cluster has been closed", "closed")
+
+    def _watch_name(self, name: str) -> None:
+        self._check_open()
+        self._update_watch(name)
+
+    def _update_watch(self, *added: str) -> None:
+        names = {*added, *self._caches, *self._subscribers.names(), *self._responders.names()}
+        target = watch_url(names)
+        if len(names) > WATCHED_NAMES_MAX or len(target) > WATCH_URL_SIZE_MAX:
+            raise ValueError(f"caches, subscriptions and answers are limited to {WATCHED_NAMES_MAX} names "
+                             f"and {WATCH_URL_SIZE_MAX} bytes in all; move the details into the payload")
+        if not self._closing:
+            self._watch.retarget(target)
+
+    def _post(self, target: str, body: bytes, timeout: float = 0) -> list[Record]:
+        """Retries only what the agent has certainly not carried out, so nothing is sent twice."""
+        deadline = time.monotonic() + SEND_TIMEOUT_S
+        failures = 0
+        with lock:
+            if self not in _open_clusters:  # A job that close() is stopping can still send.
+                raise CserfError("cannot send: the cluster has been closed", "closed")
+            self._requests += 1
+        try:
+            while True:
+                try:
+                    return self._agent.post(target, body, timeout)
+                except CserfError as error:
+                    if error.code not in ("busy", "unavailable", "unreachable") or time.monotonic() > deadline:
+                        raise
+                time.sleep(backoff(failures))
+                failures += 1
+        finally:
+            with lock:
+                self._requests -= 1
+                self._request_ended.notify_all()
+
+    def _respond(self, callback: Callback, record: Record) -> None:
+        answer = callback(Query(payload_of(record), record["name"], record["from"]))
+        try:
+            if answer is not None:
+                self._agent.post(url("response", record["id"]), to_bytes(answer))
+        except CserfError as error:
+            if error.code not in ("already-answered", "query-ended"):
+                log.error("Cannot answer the query %r: %s", record["name"], error)
+
+    def _handle(self, record: Record) -> None:
+        if record["event"] == "user":
+            event = Event(payload_of(record), record["name"], record["ltime"])
+            if event.name in self._caches:
+                self._caches[event.name]._drop(event.text)
+            self._subscribers.notify(event.name, event)
+        elif record["event"] == "query":
+            self._responders.notify(record["name"], record)
+        elif record["event"] == "reset":
+            # "missed" and "dropped" concern what this member receives. They can reach all members
+            # at once, so answering them with a broadcast would cause a storm of clears.
+            self._repair_caches(missed=True, lost=record["reason"] not in ("missed", "dropped"))
+            self._subscribers.notify(RESET, record["reason"])
+        elif state := record.get("member_list"):
+            self._repair_caches(missed=state != "usable", lost=state in ("not-joined", "isolated"))
+
+    def _repair_caches(self, missed: bool, lost: bool) -> None:
+        """Makes up for invalidations that this process may have missed, or its agent may have lost.
+
+        An agent that restarts or is cut off can lose events that it has accepted, and no other
+        member can know. So a process that has sent any broadcasts a clear once its agent is back.
+        """
+        self._may_have_lost_events |= lost
+        resend = self._may_have_lost_events and self._watch.state == "usable"
+        for cache in self._caches.values():
+            if missed:
+                cache._drop(CLEAR)
+            if resend and cache._outbox.used:
+                cache._outbox.add(CLEAR)
+        if resend:
+            self._may_have_lost_events = False
+
+
+def _restart_in_child() -> None:
+    with lock:
+        for cluster in _open_clusters:
+            cluster._start()
+
+
+os.register_at_fork(after_in_child=_restart_in_child)

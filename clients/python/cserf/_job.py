@@ -1,0 +1,187 @@
+"""Work that one process of the cluster runs at a time.
+
+A process is a candidate for as long as its request to /v1/job is open. Closing that connection
+hands the job over, so it stays open until the work has stopped, even if the agent seems to be gone.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import threading
+import time
+from collections.abc import Callable
+
+from ._agent import Agent, backoff, url
+from ._connection import SILENCE_TIMEOUT_S, Connection
+from ._errors import CserfError
+from ._standalone import Standalone
+from ._threads import Callback, StopSignal, lock, log, spawn
+
+RUNNER_SILENCE_TIMEOUT_S = 3  # Other members count on a runner stopping after this time.
+RETRY_INTERVAL_S = 1
+LIKELY_MISTAKES = ("unselected", "no-quorum", "tags-refused", "not-joined")
+
+Work = Callable[[StopSignal], None]  # returns once the signal is set and the work has stopped
+
+
+def run_until_stopped(run: Callback, stopping: StopSignal) -> None:
+    arguments = [] if inspect.iscoroutinefunction(run.function) else [stopping]
+    run(*arguments, stopping=stopping)
+    stopping.wait()  # The function may have left threads or timers running.
+
+
+def start_and_stop(start: Callback, stop: Callback, stop_timeout: float, stopping: StopSignal) -> None:
+    try:
+        start()
+    except BaseException:
+        stop()  # Part of the work may have started.
+        raise
+    stopping.wait()
+    deadline = time.monotonic() + stop_timeout
+    try:
+        stop()
+    except Exception as error:
+        # The work may still be running, so hold on to the job for as long as the agent allows.
+        while time.monotonic() + RETRY_INTERVAL_S < deadline:
+            time.sleep(RETRY_INTERVAL_S)
+            with contextlib.suppress(Exception):
+                stop()
+                break
+        raise RuntimeError(f"stop() raised {error!r}, so the work may still be running") from error
+
+
+class Job:
+    """This process's candidacy for a job. See Cluster.job().
+
+    `running` says whether the work runs in this process. `error` is the reason why the process
+    cannot be a candidate at the moment, or None.
+    """
+
+    def __init__(self, agent: Agent | Standalone, name: str, target: str, work: Work, stop_timeout: float) -> None:
+        self.name = name
+        self.running = False
+        self.error: CserfError | None = None
+        self._target = target
+        self._work = work
+        self._stop_timeout = stop_timeout
+        self._closed = threading.Event()
+        self._interrupt: Callable[[], None] = lambda: None  # ends the current standby or run
+        self._worker: threading.Thread | None = None
+        spawn(f"candidate {name}", self._stand, agent)
+
+    def close(self) -> None:
+        """Stops the work, hands the job over, and withdraws. Waits for up to `stop_timeout`."""
+        self._withdraw()
+        self._wait_stopped(time.monotonic())
+
+    async def aclose(self) -> None:
+        """Like close(), but keeps the event loop running, which async work needs in order to stop."""
+        await asyncio.to_thread(self.close)
+
+    def _withdraw(self) -> None:
+        with lock:
+            if not self._closed.is_set():
+                self._closed.set()
+                self._interrupt()
+
+    def _disown(self) -> None:
+        """Makes a forked child's copy inert, without stopping the parent's work."""
+        self.running = False
+        self._worker = None
+        self._closed = threading.Event()
+        self._closed.set()
+
+    def _wait_stopped(self, since: float) -> None:
+        if self._worker and self._worker is not threading.current_thread():
+            self._worker.join(since + self._stop_timeout - time.monotonic())
+            if self.running:
+                log.error("Job %r has not stopped within its stop_timeout of %g s, and may run twice",
+                          self.name, self._stop_timeout)
+
+    def _stand(self, agent: Agent | Standalone) -> None:
+        failures = 0
+        while not self._closed.is_set():
+            try:
+                if isinstance(agent, Agent):
+                    self._stand_once(agent)
+                else:
+                    self._start(StopSignal(), lambda failure: None).join()
+                    self._closed.wait(RETRY_INTERVAL_S)
+            except CserfError as error:
+                failures = failures + 1 if self.error else 0
+                self._note(error)
+                self._closed.wait(backoff(failures))
+
+    def _note(self, error: CserfError) -> None:
+        if error.code == "not-found":
+            error = CserfError("jobs need cserf 0.14.0 or later; upgrade the agent", "agent-too-old")
+        if not self._closed.is_set() and (not self.error or self.error.code != error.code):
+            log.error("Job %r cannot run in this process: %s", self.name, error)
+            self.error = error
+        if error.code == "invalid-parameter":
+            self._withdraw()
+
+    def _stand_once(self, agent: Agent) -> None:
+        def hand_over(failure: str | None) -> None:
+            if failure:
+                with contextlib.suppress(CserfError):
+                    agent.post(url("job-failure", run_id), failure[:200].encode(errors="replace"))
+            connection.interrupt()
+
+        with contextlib.closing(agent.open("POST", self._target)) as connection:
+            self.error = None
+            run_id = self._stand_by(connection)
+            if not run_id:
+                return
+            stopping = StopSignal()
+            worker = self._start(stopping, hand_over)
+            try:
+                while not any(record["event"] == "stop" for record in connection.read_records(RUNNER_SILENCE_TIMEOUT_S)):
+                    pass
+            except CserfError as error:
+                if not stopping.is_set():
+                    log.warning("Stopping job %r: %s", self.name, error)
+            finally:
+                stopping.set()
+                self._wait_stopped(time.monotonic())
+                worker.join()
+
+    def _stand_by(self, connection: Connection) -> str:
+        """Waits for "start", and returns the run's ID, or "" if there is to be no run."""
+        with lock:
+            self._interrupt = connection.interrupt
+        run_id = ""
+        # If the process was suspended, a "stop" may already be waiting behind the "start".
+        while not self._closed.is_set() and (not run_id or connection.has_input()):
+            for record in connection.read_records(SILENCE_TIMEOUT_S):
+                if record["event"] == "stop":
+                    return ""
+                if record["event"] == "start":
+                    run_id = record["id"]
+                elif record.get("reason") in LIKELY_MISTAKES:
+                    log.warning("Job %r is on standby: %s", self.name, record.get("message"))
+        return run_id
+
+    def _start(self, stopping: StopSignal, hand_over: Callable[[str | None], None]) -> threading.Thread:
+        with lock:
+            if self._closed.is_set():
+                raise CserfError("the job has been closed", "closed")
+            self._interrupt = stopping.set
+            self.running = True
+            self._worker = spawn(f"job {self.name}", self._run, stopping, hand_over)
+            return self._worker
+
+    def _run(self, stopping: StopSignal, hand_over: Callable[[str | None], None]) -> None:
+        log.info("Starting job %r", self.name)
+        failure = None
+        try:
+            with contextlib.suppress(asyncio.CancelledError):
+                self._work(stopping)
+        except BaseException as error:
+            log.exception("Job %r has failed", self.name)
+            failure = repr(error)
+        stopping.set()
+        self.running = False
+        hand_over(failure)

@@ -1,0 +1,71 @@
+"""The application's callbacks, which get their own thread so that they cannot delay invalidations."""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Callable
+from typing import Any
+
+from ._threads import Callback, lock, log, spawn
+
+QUEUED_CALLS_MAX = 16384
+RESET = object()  # the topic of resets
+
+
+class Listeners:
+    """Calls callbacks one at a time, in order. A topic is a name, a Peers object or RESET."""
+
+    def __init__(self, on_cancel: Callable[[], None]) -> None:
+        self._topics: dict[Callback, object] = {}
+        self._on_cancel = on_cancel
+
+    def start(self) -> None:
+        self._calls: deque[tuple[Callback, object]] = deque()
+        self._changed = threading.Condition(lock)
+        self._closed = False
+        spawn("callbacks", self._run)
+
+    def close(self) -> None:
+        with lock:
+            self._closed = True
+            self._changed.notify()
+
+    def names(self) -> set[str]:
+        return {topic for topic in self._topics.values() if isinstance(topic, str)}
+
+    def add(self, topic: object, function: Callable[[Any], object]) -> Callable[[], None]:
+        def cancel() -> None:
+            with lock:
+                self._topics.pop(callback, None)
+                self._on_cancel()
+
+        callback = Callback(function)
+        with lock:
+            self._topics[callback] = topic
+        return cancel
+
+    def notify(self, topic: object, argument: object) -> None:
+        """Queues a call of the topic's callbacks. The caller holds the lock."""
+        if len(self._calls) >= QUEUED_CALLS_MAX:
+            log.warning("Dropping %d queued calls, because a callback is too slow", len(self._calls))
+            # One reset and one notice for each list of peers make up for the dropped calls.
+            self._calls = deque((callback, "slow-client" if wanted is RESET else wanted)
+                                for callback, wanted in self._topics.items() if not isinstance(wanted, str))
+        for callback, wanted in self._topics.items():
+            if wanted == topic:
+                self._calls.append((callback, argument))
+                self._changed.notify()
+
+    def _run(self) -> None:
+        while True:
+            with lock:
+                self._changed.wait_for(lambda: self._calls or self._closed)
+                if self._closed:
+                    return
+                callback, argument = self._calls.popleft()
+            try:
+                if callback in self._topics:
+                    callback(argument)
+            except BaseException:  # Even sys.exit() must not silence the other callbacks.
+                log.exception("The callback %r has failed", callback.function)

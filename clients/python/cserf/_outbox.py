@@ -1,0 +1,100 @@
+"""The sending side of a cache: invalidations that the agent has yet to accept.
+
+A clear covers any set of keys, so it is the fallback for everything that can go wrong: a full
+queue, a key that does not fit into an event, or an agent that may have lost what it had accepted.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import OrderedDict
+
+from ._agent import Agent, backoff, url
+from ._errors import CserfError, TooLargeError
+from ._standalone import Standalone
+from ._threads import lock, log, spawn
+
+CLEAR = ""  # the payload that stands for all keys
+QUEUED_KEYS_MAX = 4096
+CLEAR_INTERVAL_S = 1  # Clears are merged, since each one makes the whole cluster reload.
+
+
+class Outbox:
+    """Sends one cache's invalidations on a thread, and retries until the agent accepts them."""
+
+    def __init__(self, agent: Agent | Standalone, event_name: str) -> None:
+        self.used = False
+        self._agent = agent
+        self._event_name = event_name
+        self._target = url("event", event_name)
+        self._changed = threading.Condition(lock)
+        self._keys: OrderedDict[str, None] = OrderedDict()
+        self._must_clear = False
+        self._next_clear_at = 0.0
+        self._sending = False
+        self._closed = False
+        spawn(event_name, self._run)
+
+    def add(self, key: str) -> None:
+        with lock:
+            if self._closed:
+                raise CserfError("cannot invalidate: the cluster has been closed", "closed")
+            if isinstance(self._agent, Agent):
+                self.used = True
+                self._enqueue(key)
+
+    def flush(self, deadline: float) -> bool:
+        with lock:
+            return self._changed.wait_for(lambda: not (self._keys or self._must_clear or self._sending),
+                                          deadline - time.monotonic())
+
+    def close(self) -> None:
+        with lock:
+            self._closed = True
+            self._changed.notify_all()
+
+    def _enqueue(self, key: str, reason: object = None) -> None:
+        with lock:
+            if key == CLEAR:
+                if reason and not self._must_clear:
+                    log.warning("Sending %r for the whole cache: %s", self._event_name, reason)
+                self._must_clear = True
+            elif len(self._keys) < QUEUED_KEYS_MAX:
+                self._keys[key] = None
+            else:
+                self._enqueue(CLEAR, f"more than {QUEUED_KEYS_MAX} keys are waiting")
+            self._changed.notify_all()
+
+    def _take(self) -> str | None:
+        """Waits for the next key. It leaves the queue before it is sent, so that another
+        invalidation of that key during the request gets an event of its own."""
+        with lock:
+            self._sending = False
+            self._changed.notify_all()
+            while not self._closed:
+                delay = self._next_clear_at - time.monotonic()
+                if self._must_clear and delay <= 0:
+                    self._must_clear = False
+                    self._next_clear_at = time.monotonic() + CLEAR_INTERVAL_S
+                    self._keys = OrderedDict.fromkeys([CLEAR])
+                if self._keys:
+                    self._sending = True
+                    return self._keys.popitem(last=False)[0]
+                self._changed.wait(delay if self._must_clear else None)
+            return None
+
+    def _run(self) -> None:
+        failures = 0
+        while (key := self._take()) is not None:
+            try:
+                self._agent.post(self._target, key.encode())
+                failures = 0
+            except (TooLargeError, UnicodeError) as error:
+                self._enqueue(CLEAR, error)
+            except CserfError as error:
+                if failures == 0:
+                    log.warning("Cannot send %r, and will keep trying: %s", self._event_name, error)
+                self._enqueue(key)
+                time.sleep(backoff(failures))
+                failures += 1
