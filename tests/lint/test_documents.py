@@ -220,7 +220,7 @@ def test_a_section_names_all_that_the_source_has(page, heading, file, pattern):
 
 
 def test_the_api_description_has_every_route_and_parameter():
-    routes = re.findall(r'\{"([A-Z]+)", "(/v1/[\w/]+)", \S+, "(.*?)",', read("src/agent/api/api_routes.c"))
+    routes = re.findall(r'\{"([A-Z]+)", "(/v1/[\w/-]+)", \S+, "(.*?)",', read("src/agent/api/api_routes.c"))
     description = json.loads(read("docs/openapi.json"))
     shared = {f"#/components/parameters/{name}": each for name, each in description["components"]["parameters"].items()}
 
