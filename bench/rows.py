@@ -20,6 +20,7 @@ import dns_rows
 import failover_rows
 import health_rows
 import idle_traffic_rows
+import job_rows
 import latency_rows
 import monthly_rows
 import old_cluster_rows
@@ -599,6 +600,7 @@ SCENARIOS = {
     "crashing": crashing_rows,
     **rpc_rows.SCENARIOS,
     "api": api_rows.api_rows,
+    "jobs": job_rows.job_rows,
     "latency": latency_rows.latency_rows,
     "health": health_rows.health_rows,
     "sites": site_rows.site_rows,

@@ -1,6 +1,8 @@
 /* Single situations for the jobs of HTTP clients. The world fails any test in which runners overlap. */
 #include "job_world.h"
 
+#include "election.h"
+
 #include "unit_test.h"
 
 /* Starts pods with one job, whose clients need almost all of the default stop timeout. Returns the
@@ -100,6 +102,18 @@ TEST(a_members_first_client_waits_for_a_claim_that_vanished_just_before_it_came)
     world_end();
 }
 
+TEST(a_newcomer_waits_for_a_runner_whose_claim_vanished_before_it_joined)
+{
+    start_shards(2, "stop_timeout=20s");
+    world.options.stop_time = SECONDS(19);
+    pod_kill_agent(&world.pods[0], 0);
+    world_run(SECONDS(3));
+    pod_add();
+    world_run(SECONDS(40));
+    assert_spread_over(3);
+    world_end();
+}
+
 TEST(a_brief_stall_of_the_agent_does_not_interrupt_the_job)
 {
     struct pod *pod = start(3, "alive=2");
@@ -186,7 +200,7 @@ TEST(a_lone_survivor_runs_the_job_unless_alive_forbids_it)
     }
 }
 
-TEST(the_lease_covers_an_agent_that_hangs_just_before_it_expires)
+TEST(the_lease_keeps_its_margin_if_the_agent_hangs_just_before_it_expires)
 {
     for (uint64_t time = SECONDS(3); time < SECONDS(6); time += MILLISECONDS(200)) {
         struct pod *pod = start(3, "alive=2");
@@ -196,6 +210,7 @@ TEST(the_lease_covers_an_agent_that_hangs_just_before_it_expires)
         world_run(time);
         pod_hang_agent(pod, FOREVER);
         assert_ptr_not_equal(runner_after(SECONDS(30)), pod);
+        assert_true(world.longest_vacancy >= ELECTION_MARGIN_NS);
         world_end();
     }
 }
