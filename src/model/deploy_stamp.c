@@ -12,7 +12,7 @@ bool instance_is_outdated_with(const struct stamped_instance *instance,
                                const struct stamped_instance *peer,
                                struct outdating_evidence *evidence)
 {
-    if (!instance->saves_stamps || instance->in_turn)
+    if (instance_is_exempt(instance))
         return false;
     if (peer->alive && peer->mark > instance->stamp &&
         (evidence->first_missed == 0 || peer->mark < evidence->first_missed))

@@ -46,6 +46,12 @@ struct stamped_instance {
     bool in_turn;          /* a deploy is installing a release on it */
 };
 
+/* Returns whether the instance is never outdated, whatever its peers have. */
+static inline bool instance_is_exempt(const struct stamped_instance *instance)
+{
+    return !instance->saves_stamps || instance->in_turn;
+}
+
 /* An instance is outdated while a live member has a mark later than its stamp, and a healthy instance
  * is at least as new as that mark. The second condition means that the rule never takes a service's
  * last healthy instance. The `peers` may include the instance itself. */

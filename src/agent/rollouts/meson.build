@@ -1,4 +1,5 @@
 rollouts_sources = files(
+  'decisions/missed_deploys.c',
   'decisions/participant.c',
   'decisions/queued_turn.c',
   'decisions/release_verdicts.c',

@@ -4,7 +4,8 @@
  *     turn_polls.c        polls and reports
  *     turn_starts.c       which handlers get a turn, and when it has ended
  *     queued_turn.c       turns that wait behind other handlers
- *     release_verdicts.c  what is installed, and whether it is outdated */
+ *     release_verdicts.c  what is installed, and whether it is outdated
+ *     missed_deploys.h    the evidence for that in the member list */
 #include "service_turns.h"
 #include "view_health.h"
 

@@ -5,6 +5,7 @@
  * new one when they have succeeded. Whatever interrupts them, the instance then claims neither, and
  * keeps its earlier stamp. */
 #include "array.h"
+#include "missed_deploys.h"
 #include "service_turns.h"
 #include "view_health.h"
 
@@ -32,43 +33,14 @@ static struct deployed_release get_release(const struct participant *participant
     return participant->config.facts->release(participant->config.context, service);
 }
 
-/* Iterates over the instances of a service on all other members. `*position` starts at 0. */
-static bool next_peer(const struct participant *participant, const char *service,
-                      uint32_t *position, struct stamped_instance *peer)
-{
-    const struct participant_config *config = &participant->config;
-    struct member_view self, member;
-    struct service instance;
-    config->facts->local_member(config->context, &self);
-    while (config->facts->next_member(config->context, position, &member)) {
-        const struct member_health health = member_health_of_view(&member);
-        if (!member_health_find_service(&health, span_text(service), &instance) ||
-            span_equal(member.name, self.name))
-            continue;
-        const struct stamp_tag tag = published_release_of(&health, instance.name).tag;
-        *peer = (struct stamped_instance){.stamp = tag.stamp,
-                                          .mark = stamp_tag_mark(&tag),
-                                          .alive = member.status == STATUS_ALIVE,
-                                          .healthy = fit_for_traffic(instance.fitness)};
-        return true;
-    }
-    return false;
-}
-
 /* --- verdicts --- */
 
-static bool is_outdated(const struct participant *participant,
-                        const struct deployed_release *release, bool in_turn)
+static bool has_missed_deploy(const struct participant *participant, struct span service)
 {
-    const struct stamped_instance own = {.stamp = release->installed.stamp,
-                                         .saves_stamps = participant->config.saves_stamps,
-                                         .in_turn = in_turn};
-    struct outdating_evidence evidence = {0};
-    struct stamped_instance peer;
-    for (uint32_t position = 0; next_peer(participant, release->service, &position, &peer);)
-        if (instance_is_outdated_with(&own, &peer, &evidence))
-            return true;
-    return false;
+    struct own_instance instance = {.service = service,
+                                    .stamp = get_release(participant, service).installed.stamp};
+    missed_deploys_find(&participant->config, &instance, 1);
+    return instance.has_missed_deploy;
 }
 
 static enum release_state state_unless_outdated(const struct participant *participant, uint64_t now)
@@ -82,24 +54,23 @@ static enum release_state state_unless_outdated(const struct participant *partic
 enum release_state participant_release_state(const struct participant *participant, uint64_t now,
                                              struct span service)
 {
-    const struct deployed_release release = get_release(participant, service);
-    return is_outdated(participant, &release, false) ? RELEASE_OUTDATED
-                                                     : state_unless_outdated(participant, now);
+    return has_missed_deploy(participant, service) ? RELEASE_OUTDATED
+                                                   : state_unless_outdated(participant, now);
 }
 
-/* Returns whether the verdict has changed. Unless `is_challenged`, no peer has a later deploy. */
-static bool judge(struct participant *participant, struct span service, bool is_challenged)
+/* Returns whether the verdict has changed. */
+static bool judge(struct participant *participant, struct span service, bool missed_deploy)
 {
-    uint64_t now = participant->now;
     if (participant->config.facts->is_strict(participant->config.context, service)) {
-        enum release_state state = is_challenged
-                                       ? participant_release_state(participant, now, service)
-                                       : state_unless_outdated(participant, now);
+        enum release_state state =
+            missed_deploy ? RELEASE_OUTDATED : state_unless_outdated(participant, participant->now);
         participant_emit(participant, TURN_EFFECT_NOTICE_RELEASE, service)->state = state;
     }
     struct deployed_release release = get_release(participant, service);
-    bool outdated = is_challenged && is_outdated(participant, &release,
-                                                 participant_is_installing(participant, service));
+    const struct stamped_instance own = {.saves_stamps = participant->config.saves_stamps,
+                                         .in_turn =
+                                             participant_is_installing(participant, service)};
+    bool outdated = missed_deploy && !instance_is_exempt(&own);
     if (outdated == release.outdated)
         return false;
     release.outdated = outdated;
@@ -109,41 +80,16 @@ static bool judge(struct participant *participant, struct span service, bool is_
     return true;
 }
 
-struct own_instance {
-    struct span service;
-    uint64_t stamp;
-    bool is_challenged; /* some member has a later stamp */
-};
-
-static void note_later_stamps(const struct member_view *member, struct own_instance *instances,
-                              size_t count)
-{
-    struct tag_reader tags;
-    struct span key, value, service;
-    if (!tag_reader_open(&tags, member->meta))
-        return;
-    while (tag_reader_next(&tags, &key, &value)) {
-        if (!span_cut_start(key, STAMP_TAG_PREFIX, &service))
-            continue;
-        uint64_t stamp = stamp_tag_parse(value).stamp;
-        for (size_t i = 0; i < count; i++)
-            if (stamp > instances[i].stamp && service_name_equal(service, instances[i].service))
-                instances[i].is_challenged = true;
-    }
-}
-
-/* One pass over the members finds the few services for which it is worth reading them all again. */
 static void judge_instances(struct participant *participant, struct own_instance *instances,
                             size_t count)
 {
-    const struct participant_config *config = &participant->config;
-    struct member_view member;
+    struct member_health health = participant_own_health(participant);
     bool changed = false;
-    for (uint32_t position = 0;
-         count > 0 && config->facts->next_member(config->context, &position, &member);)
-        note_later_stamps(&member, instances, count);
-    for (size_t i = 0; i < count; i++)
-        changed |= judge(participant, instances[i].service, instances[i].is_challenged);
+    missed_deploys_find(&participant->config, instances, count);
+    for (struct service service; member_health_next_service(&health, &service);) {
+        const struct own_instance *instance = own_instance_find(instances, count, service.name);
+        changed |= judge(participant, service.name, instance->has_missed_deploy);
+    }
     if (changed)
         participant_emit(participant, TURN_EFFECT_REFRESH_TAGS, SPAN_EMPTY);
 }
@@ -187,7 +133,7 @@ static void change_release(struct participant *participant, const struct deploye
     struct turn_effect *store = participant_emit(participant, TURN_EFFECT_STORE, service);
     store->release = *release;
     store->turns = waiting;
-    judge(participant, service, true);
+    judge(participant, service, has_missed_deploy(participant, service));
     participant_emit(participant, TURN_EFFECT_REFRESH_TAGS, SPAN_EMPTY);
 }
 
@@ -203,13 +149,21 @@ void release_begin(struct service_turns *turns)
 static uint64_t choose_stamp(const struct participant *participant,
                              const struct deployed_release *release)
 {
+    const struct participant_config *config = &participant->config;
     uint64_t highest = release->installed.stamp;
-    struct stamped_instance peer;
-    for (uint32_t position = 0; next_peer(participant, release->service, &position, &peer);)
-        if (peer.stamp > highest)
-            highest = peer.stamp;
-    return deploy_stamp_next(participant->config.facts->unix_ms(participant->config.context),
-                             highest);
+    struct member_view self, member;
+    config->facts->local_member(config->context, &self);
+    for (uint32_t position = 0; config->facts->next_member(config->context, &position, &member);) {
+        const struct member_health health = member_health_of_view(&member);
+        struct service instance;
+        if (!member_health_find_service(&health, span_text(release->service), &instance) ||
+            span_equal(member.name, self.name))
+            continue;
+        uint64_t stamp = published_release_of(&health, instance.name).tag.stamp;
+        if (stamp > highest)
+            highest = stamp;
+    }
+    return deploy_stamp_next(config->facts->unix_ms(config->context), highest);
 }
 
 void release_finish(struct service_turns *turns, const struct installed_release *installed)
