@@ -50,7 +50,9 @@ void nfa_fini(struct nfa *nfa)
 
 /* --- building --- */
 
-void nfa_charge(struct nfa *nfa, uint32_t steps)
+/* Subtracts work from the budget, in units of about one step of a search. Building fails when the
+ * budget runs out. */
+static void charge(struct nfa *nfa, uint32_t steps)
 {
     if (!nfa->budget || nfa->error)
         return;
@@ -65,7 +67,7 @@ static bool reserve(struct nfa *nfa, uint32_t more)
     assert(!nfa->scratch);
     if (!nfa->error && more > NFA_STATES_MAX - nfa->count)
         nfa->error = "expression too large";
-    nfa_charge(nfa, more * STEPS_PER_NEW_STATE);
+    charge(nfa, more * STEPS_PER_NEW_STATE);
     if (nfa->error || nfa->count + more <= nfa->capacity)
         return !nfa->error;
     uint32_t capacity = nfa->capacity > 0 ? nfa->capacity : 16;
@@ -86,7 +88,7 @@ static void insert(struct nfa *nfa, uint32_t index, enum operation operation, in
     if (!reserve(nfa, 1))
         return;
     assert(index <= nfa->count);
-    nfa_charge(nfa, (nfa->count - index) / STATES_MOVED_PER_STEP);
+    charge(nfa, (nfa->count - index) / STATES_MOVED_PER_STEP);
     struct nfa_state *state = &nfa->states[index];
     memmove(state + 1, state, (nfa->count++ - index) * sizeof *state);
     *state = (struct nfa_state){operation, operand};
@@ -115,12 +117,13 @@ void nfa_add_any(struct nfa *nfa, bool newline_too)
     append(nfa, newline_too ? ANY : ANY_BUT_NEWLINE, 0);
 }
 
-void nfa_add_class(struct nfa *nfa, struct span text, bool fold)
+void nfa_add_class(struct nfa *nfa, struct class_draft *draft)
 {
     uint32_t index = 0;
-    nfa_charge(nfa, STEPS_PER_NEW_CLASS);
+    uint32_t lookups = class_draft_finish(draft);
+    charge(nfa, STEPS_PER_NEW_CLASS + lookups);
     if (!nfa->error)
-        nfa->error = character_classes_add(&nfa->classes, text, fold, &index);
+        nfa->error = character_classes_add(&nfa->classes, draft, &index);
     append(nfa, CLASS, (int32_t)index);
 }
 

@@ -49,14 +49,11 @@ void nfa_fini(struct nfa *nfa);
 
 /* --- building --- */
 
-/* Subtracts work from the budget, in units of about one step of a search. Building fails when the
- * budget runs out. */
-void nfa_charge(struct nfa *nfa, uint32_t steps);
-
-/* Each of these appends one state. A class is given as for character_classes_add. */
+/* Each of these appends one state. nfa_add_class finishes and uses up the draft, for which the
+ * caller still calls class_draft_fini. */
 void nfa_add_character(struct nfa *nfa, uint32_t code);
 void nfa_add_any(struct nfa *nfa, bool newline_too);
-void nfa_add_class(struct nfa *nfa, struct span text, bool fold);
+void nfa_add_class(struct nfa *nfa, struct class_draft *draft);
 void nfa_add_assertion(struct nfa *nfa, enum nfa_assertion assertion);
 
 /* Repeats the fragment from state `start` to the end between `least` and `most` times. */

@@ -1,9 +1,9 @@
 /* A single-pass parser for the syntax of Go's regexp/syntax package. It builds the automaton as it
  * reads, with an explicit stack of open groups.
  *
- * Character classes go to PCRE2 (character_class.h), but never as the user wrote them, because the
- * two syntaxes differ and PCRE2's own changes between versions. Characters are rewritten as code
- * points and named sets as ranges, which every version reads in the same way. */
+ * Character classes are taken apart into ranges and Unicode properties (character_class.h). PCRE2
+ * never sees them as the user wrote them, because the two syntaxes differ and PCRE2's own changes
+ * between versions. */
 #include "re2.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -14,8 +14,6 @@
 #include "words.h"
 
 #include <assert.h>
-
-enum { CLASS_GROWTH_MAX = 64 }; /* bytes of a rewritten class per byte of the pattern */
 
 struct options {
     bool fold;    /* (?i) */
@@ -38,7 +36,7 @@ struct group {
 struct parser {
     struct span rest; /* the unread part of the pattern */
     struct nfa *nfa;
-    struct buffer *text; /* the class being written for PCRE2 */
+    struct class_draft *class; /* the one being read */
     unsigned depth;
     struct group groups[RE2_DEPTH_MAX + 1];
 };
@@ -90,46 +88,33 @@ static void begin_element(struct parser *parser)
     note_element(&parser->groups[parser->depth], parser->nfa->count, 1);
 }
 
-static void write_character(struct parser *parser, uint32_t code)
+/* Adds a range to the current class, with its other cases under (?i). */
+static void add_range(struct parser *parser, uint32_t first, uint32_t last)
 {
-    if (code < 0x80 && code != '_' && is_word((int)code))
-        buffer_append_u8(parser->text, (uint8_t)code);
-    else
-        buffer_printf(parser->text, "\\x{%x}", code);
-}
-
-/* PCRE2 looks up the other cases of every character in a range, which for \S takes milliseconds. */
-static void charge_for_range(struct parser *parser, uint32_t first, uint32_t last)
-{
-    if (parser->groups[parser->depth].options.fold)
-        nfa_charge(parser->nfa, last - first);
+    class_draft_add_range(parser->class, first, last, parser->groups[parser->depth].options.fold);
 }
 
 static void begin_class(struct parser *parser, bool negated)
 {
     begin_element(parser);
-    buffer_append_text(parser->text, negated ? "[^" : "[");
+    class_draft_init(parser->class, negated);
 }
 
-/* Adds the class that has been written, unless reading it failed. Returns why, or NULL. */
+/* Adds the class that has been read, unless that failed. Returns why, or NULL. */
 static const char *end_class(struct parser *parser, const char *reason)
 {
-    buffer_append_u8(parser->text, ']');
-    if (!reason && parser->text->failed)
-        reason = "out of memory";
     if (!reason)
-        nfa_add_class(parser->nfa, buffer_span(parser->text),
-                      parser->groups[parser->depth].options.fold);
-    buffer_reset(parser->text);
+        nfa_add_class(parser->nfa, parser->class);
+    class_draft_fini(parser->class);
     return reason;
 }
 
-/* A case-insensitive character is a class of one, so that PCRE2's tables find its other cases. */
+/* A case-insensitive character is a class of all its cases. */
 static const char *add_character(struct parser *parser, uint32_t code)
 {
     if (parser->groups[parser->depth].options.fold) {
         begin_class(parser, false);
-        write_character(parser, code);
+        add_range(parser, code, code);
         return end_class(parser, NULL);
     }
     begin_element(parser);
@@ -153,7 +138,7 @@ static bool read_number(struct parser *parser, unsigned base, size_t most, uint3
     size_t count = 0;
     for (*code = 0; count < most && digit_value(peek(parser, 0)) < base; count++, skip(parser, 1)) {
         *code = *code * base + digit_value(peek(parser, 0));
-        if (*code > 0x10ffff)
+        if (*code > CODE_POINT_MAX)
             return false;
     }
     return count > 0 && (*code < 0xd800 || *code > 0xdfff);
@@ -245,28 +230,33 @@ static bool has(const struct set *set, int c)
     return false;
 }
 
-/* Writes the set, or its complement, as ranges inside a bracket expression. */
-static void write_set(struct parser *parser, const struct set *set, bool negated)
+/* Adds the set, or its complement, to the current class. */
+static void add_set(struct parser *parser, const struct set *set, bool negated)
 {
     bool fold = parser->groups[parser->depth].options.fold;
     bool open = false;
+    uint32_t first = 0;
     for (int c = 0; c <= 0x80; c++) {
         bool letter = is_word(c) && c >= 'A' && c != '_';
         bool member = has(set, c) || (fold && letter && has(set, c ^ 0x20));
         bool inside = c < 0x80 && member != negated;
         if (inside && !open)
-            buffer_printf(parser->text, "\\x{%x}-", (unsigned)c);
+            first = (uint32_t)c;
         if (!inside && open)
-            buffer_printf(parser->text, "\\x{%x}", (unsigned)c - 1);
+            add_range(parser, first, (uint32_t)c - 1);
         open = inside;
     }
-    if (negated)
-        charge_for_range(parser, 0x80, 0x10ffff);
-    /* U+017F folds to "s", and U+212A to "k" */
-    if (negated && fold && (has(set, 's') || has(set, 'S')))
-        buffer_append_text(parser->text, "\\x{80}-\\x{17e}\\x{180}-\\x{2129}\\x{212b}-\\x{10ffff}");
-    else if (negated)
-        buffer_append_text(parser->text, "\\x{80}-\\x{10ffff}");
+    if (!negated)
+        return;
+    /* The rest of Unicode needs no folding, because it has all cases of its letters. The two
+     * exceptions belong to the set itself if it has "s", and every such set has "k" too. */
+    if (fold && (has(set, 's') || has(set, 'S'))) {
+        class_draft_add_range(parser->class, ASCII_MAX + 1, LONG_S - 1, false);
+        class_draft_add_range(parser->class, LONG_S + 1, KELVIN_SIGN - 1, false);
+        class_draft_add_range(parser->class, KELVIN_SIGN + 1, CODE_POINT_MAX, false);
+    } else {
+        class_draft_add_range(parser->class, ASCII_MAX + 1, CODE_POINT_MAX, false);
+    }
 }
 
 /* The names that Go accepts, as of Unicode 13. PCRE2 would accept more: other spellings,
@@ -304,8 +294,20 @@ static bool lists(const char *names, struct span name)
     return false;
 }
 
-/* Reads a Unicode property (\pL, \p{Greek}, \P{^Greek}) and writes it inside a bracket
- * expression. */
+/* Adds \p{C} or \P{C}. Unlike Go's, PCRE2's category C includes the unassigned code points, Cn. */
+static void add_other_category(struct parser *parser, bool negated)
+{
+    static const char *const assigned[] = {"Cc", "Cf", "Co", "Cs"};
+    if (negated) {
+        class_draft_add_property(parser->class, "", span_text("C"), true);
+        class_draft_add_property(parser->class, "", span_text("Cn"), false);
+        return;
+    }
+    for (size_t i = 0; i < sizeof assigned / sizeof *assigned; i++)
+        class_draft_add_property(parser->class, "", span_text(assigned[i]), false);
+}
+
+/* Reads a Unicode property (\pL, \p{Greek}, \P{^Greek}) and adds it to the current class. */
 static const char *read_property(struct parser *parser)
 {
     bool negated = peek(parser, 1) == 'P';
@@ -322,9 +324,8 @@ static const char *read_property(struct parser *parser)
     bool script = lists(scripts, name);
     if (!script && !lists(categories, name))
         return class_error;
-    if (span_equal_text(name, "C")) { /* PCRE2's \p{C} includes unassigned code points */
-        buffer_append_text(parser->text,
-                           negated ? "\\P{C}\\p{Cn}" : "\\p{Cc}\\p{Cf}\\p{Co}\\p{Cs}");
+    if (span_equal_text(name, "C")) {
+        add_other_category(parser, negated);
         return NULL;
     }
     bool cased =
@@ -334,11 +335,11 @@ static const char *read_property(struct parser *parser)
     /* Since PCRE2 10.40, a script without "sc:" includes characters that it shares with other
      * scripts. */
     const char *kind = script && (PCRE2_MAJOR > 10 || PCRE2_MINOR >= 40) ? "sc:" : "";
-    buffer_printf(parser->text, "\\%c{%s%.*s}", negated ? 'P' : 'p', kind, SPAN_PRINT(name));
+    class_draft_add_property(parser->class, kind, name, negated);
     return NULL;
 }
 
-/* If the pattern continues with \d, \pL or the like, writes that inside a bracket expression and
+/* If the pattern continues with \d, \pL or the like, adds that to the current class and
  * returns true. `*reason` is set if it is invalid. */
 static bool read_set(struct parser *parser, const char **reason)
 {
@@ -350,7 +351,7 @@ static bool read_set(struct parser *parser, const char **reason)
     if (!is_one_of(c, "dswDSW"))
         return false;
     uint8_t name = (uint8_t)(c | 0x20);
-    write_set(parser, find_set(span_make(&name, 1)), c != name);
+    add_set(parser, find_set(span_make(&name, 1)), c != name);
     skip(parser, 2);
     return true;
 }
@@ -370,7 +371,7 @@ static bool read_named_set(struct parser *parser, const char **reason)
     struct span name = span_make(parser->rest.data + start, end - start);
     const struct set *set = name.size > 1 ? find_set(name) : NULL;
     if (set)
-        write_set(parser, set, negated);
+        add_set(parser, set, negated);
     *reason = set ? NULL : class_error;
     skip(parser, end + 2);
     return true;
@@ -382,16 +383,15 @@ static const char *read_range(struct parser *parser)
     const char *reason = read_character(parser, &first);
     if (reason)
         return reason;
-    write_character(parser, first);
-    if (peek(parser, 0) != '-' || peek(parser, 1) < 0 || peek(parser, 1) == ']')
+    if (peek(parser, 0) != '-' || peek(parser, 1) < 0 || peek(parser, 1) == ']') {
+        add_range(parser, first, first);
         return NULL;
+    }
     skip(parser, 1);
     reason = read_character(parser, &last);
     if (reason || last < first)
         return reason ? reason : class_error;
-    buffer_append_u8(parser->text, '-');
-    write_character(parser, last);
-    charge_for_range(parser, first, last);
+    add_range(parser, first, last);
     return NULL;
 }
 
@@ -627,8 +627,8 @@ static const char *read_element(struct parser *parser)
 const char *re2_compile(struct span pattern, struct nfa *nfa)
 {
     assert(nfa->count == 0 && !nfa->error);
-    BUFFER(text, CLASS_GROWTH_MAX * (pattern.size + 1));
-    struct parser parser = {.rest = pattern, .nfa = nfa, .text = &text};
+    SCOPED(class_draft_fini) struct class_draft class = {0};
+    struct parser parser = {.rest = pattern, .nfa = nfa, .class = &class};
     while (parser.rest.size > 0) {
         const char *reason = read_element(&parser);
         if (reason)

@@ -302,7 +302,7 @@ TEST(a_pattern_means_the_same_in_a_group_and_beside_another)
     }
 }
 
-TEST(the_class_that_expands_most_fits_the_rewrite_buffer)
+TEST(a_class_may_list_the_same_set_many_times)
 {
     BUFFER(pattern, EXPRESSION_SIZE_MAX);
     buffer_append_text(&pattern, "(?i)[");
