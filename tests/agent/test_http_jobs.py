@@ -162,9 +162,11 @@ def test_candidates_and_jobs_have_limits_that_leave_watchers_alone(agent, limit,
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     with ExitStack() as stack:
         for batch in range(0, limit, 128):
-            connections = [stack.enter_context(socket.create_connection((agent.host, agent.rpc_port), TIMEOUT_S)) for _ in range(128)]
+            connections = [stack.enter_context(socket.create_connection((agent.host, agent.rpc_port), TIMEOUT_S))
+                           for _ in range(128)]
             for number, connection in enumerate(connections, batch):
-                connection.sendall(b"POST /v1/job/shard-%d HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer any\r\n\r\n" % (number % jobs))
+                connection.sendall(b"POST /v1/job/shard-%d HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer any\r\n\r\n"
+                                   % (number % jobs))
             assert {connection.recv(12) for connection in connections} == {b"HTTP/1.1 200"}
         reply = Api(agent).call("POST", "/v1/job/another")
         assert reply.error == (429, "busy") and str(limit) in reply.body["error"]

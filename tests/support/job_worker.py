@@ -61,9 +61,10 @@ def run(directory, stream, run_id):
 
 
 def stand(directory):
+    target = f"/v1/job/{directory.name.removeprefix('job-')}?{parameters}"
     while not exiting.is_set():
         try:
-            with post(f"/v1/job/{directory.name.removeprefix('job-')}?{parameters}") as connection, connection.makefile("rb") as stream:
+            with post(target) as connection, connection.makefile("rb") as stream:
                 if start := wait_for(stream, "start"):
                     run(directory, stream, start["id"])
                     continue

@@ -1,4 +1,4 @@
-"""Runs `serf watch -first` and workers that use /v1/job, and provides a job that shows where it runs and records every overlap."""
+"""Runs `serf watch -first` and HTTP workers, and provides a job that shows where it runs and records every overlap."""
 
 import fcntl
 import subprocess

@@ -202,8 +202,9 @@ TEST(a_lone_survivor_runs_the_job_unless_alive_forbids_it)
 
 TEST(the_lease_keeps_its_margin_if_the_agent_hangs_just_before_it_expires)
 {
-    for (uint64_t time = SECONDS(3); time < SECONDS(6); time += MILLISECONDS(200)) {
+    for (uint64_t time = SECONDS(3); time < SECONDS(5); time += MILLISECONDS(50)) {
         struct pod *pod = start(3, "alive=2");
+        world_run(time * 7); /* to vary the phase of the renewals, and the successor's retries */
         pod_isolate(pod);
         host_force_leave(world.network, world.pods[(pod->host->number + 1) % 3].host,
                          pod->host->name, true); /* so that only the lease holds the others back */
