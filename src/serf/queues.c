@@ -10,9 +10,15 @@ enum {
     FLUSH_TICKS_MAX = 64, /* about 90 kB per peer, which fits into its socket buffer */
 };
 
+static bool is_leave_intent(struct span message)
+{
+    return message.size > 0 && message.data[0] == SERF_LEAVE;
+}
+
 static void queue_finished(void *context, const struct broadcast *item)
 {
     struct serf *serf = context;
+    serf->queues.leave_intents -= is_leave_intent(atom_span(item->message));
     if (item->notify && item->transmits > 0) /* a message that was pruned unsent has not finished */
         command_broadcast_finished(serf, item->message);
     intern_release(serf->core.pool, item->message);
@@ -101,6 +107,7 @@ struct atom *queue_message(struct serf *serf, struct broadcast_queue *queue, str
         intern_release(serf->core.pool, item.message);
         return NULL;
     }
+    serf->queues.leave_intents += is_leave_intent(message);
     swim_schedule_gossip(serf->swim);
     return item.message;
 }
@@ -135,6 +142,13 @@ void queues_get_broadcasts(void *context, size_t limit, struct compound *compoun
     for (int i = 0; i < 3; i++)
         limit -= broadcast_queue_fill(queues[i], USER_MESSAGE_OVERHEAD, limit, transmits,
                                       add_message, &builder);
+}
+
+bool queues_have_urgent_broadcasts(void *context)
+{
+    const struct gossip_queues *queues = &((const struct serf *)context)->queues;
+    assert(queues->leave_intents <= queues->intents.count);
+    return queues->leave_intents > 0 || queues->queries.count > 0 || queues->events.count > 0;
 }
 
 void queues_flush(struct serf *serf)

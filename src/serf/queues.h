@@ -18,6 +18,7 @@ struct serf;
 
 struct gossip_queues {
     struct broadcast_queue intents, queries, events;
+    uint32_t leave_intents; /* among `intents` */
     struct timer check_timer;
 };
 
@@ -47,6 +48,9 @@ uint32_t queues_query_depth(const struct serf *serf);
 /* Adds up to `limit` bytes of messages to an outgoing packet. This is the `broadcasts` hook of the
  * SWIM layer, like GetBroadcasts in memberlist. */
 void queues_get_broadcasts(void *context, size_t limit, struct compound *compound);
+
+/* Returns whether anything but join intents is queued. This is the `has_urgent_broadcasts` hook. */
+bool queues_have_urgent_broadcasts(void *context);
 
 /* Empties the queue of user events if there is no live peer. A queued copy does not age, so it would
  * look new to the next peer, however late that one comes. Push/pull has the true ages. */

@@ -58,6 +58,7 @@ run until agreed for 5s
     ("at 5s pause 3", 'the end of the line: expected "for"'),
     ("at 5s partition 1..5", 'the end of the line: expected "|" and the other side'),
     ("at 5s every 1s 0 times heal", '"0": expected a number from 1'),
+    ("at 5s starve all on 0%", '"0%": expected a share of a core'),
     ("link loss 101%", '"101%": expected a share such as 5%'),
     ("link delay 5ms..1ms", '"5ms..1ms": expected a delay'),
     ("link speed 5", '"speed": expected "delay", "loss"'),

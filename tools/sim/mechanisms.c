@@ -26,6 +26,7 @@ static const struct mechanism {
     {"direct-suspicion", .swim = SWIM_RULE_DIRECT_SUSPICION},
     {"final-ping", .swim = SWIM_RULE_LAST_PING},
     {"probe-restart", .swim = SWIM_RULE_SECOND_PROBE},
+    {"starvation-allowance", .swim = SWIM_RULE_STARVATION},
     {"pause-recovery", .swim = SWIM_RULE_PAUSE_RECOVERY},
     {"address-conflict", .swim = SWIM_RULE_ADDRESS_CONFLICT},
     {"direct-leave", .swim = SWIM_RULE_DIRECT_LEAVE, .serf = SERF_MECHANISM_DIRECT_LEAVE},

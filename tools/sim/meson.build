@@ -15,6 +15,7 @@ sim_sources = files(
   'resets.c',
   'runner.c',
   'scenario.c',
+  'shared_cpu.c',
   'simulation.c',
   'stall.c',
   'streams.c',

@@ -66,6 +66,7 @@ enum action_kind {
     ACTION_FORCE_LEAVE,
     ACTION_REUSE,
     ACTION_BACKUP,
+    ACTION_STARVE,
     ACTION_PAST, /* see past_fill; it has no word in the language */
 };
 
@@ -80,7 +81,7 @@ struct action {
     uint32_t set_count;
     uint64_t over;     /* The members act one by one over this time. */
     uint64_t duration; /* of a pause, stall or slowdown */
-    uint64_t amount;   /* size of a clock jump, or interval of a slowdown */
+    uint64_t amount;   /* size of a clock jump, interval of a slowdown, or share of a core */
     uint64_t pause;    /* downtime of a restart */
     bool new_address, without_memory, from_backup, gracefully;
     bool threads; /* for a stall; see simulation_stall */

@@ -28,7 +28,7 @@ ACTIONS = {"start": "set over join", "crash": "set over", "vanish": "set over", 
            "leave": "set over", "pause": "set for over", "stall": "set for over", "slow": "set by while", "jump": "set by over",
            "partition": "sides", "block": "set to", "heal": "", "link": "link", "event": "set over", "tags": "set over",
            "join": "set target over", "query": "set over", "force-leave": "set over", "reuse": "set over",
-           "backup": "set"}
+           "backup": "set", "starve": "set share while"}
 PAST_DURATION = 60 * UNITS["s"]
 PAST_DEPARTED = 4  # further members, of which half fail and half leave
 
@@ -181,6 +181,9 @@ class Reader:
             action["duration"] = self.want("for") and self.duration()
         if "by" in parts:
             action["amount"] = self.want("by") and self.duration()
+        if "share" in parts:
+            self.want("on")
+            action["amount"] = self.value(lambda text: millionths(text) or None, "a share of a core such as 20%")
         if "to" in parts:
             sets.append(self.want("to") and self.set())
         if "target" in parts:
@@ -206,10 +209,12 @@ class Reader:
             return {"update_deadline": self.want("within") and self.positive_duration()}
         if self.take("returns"):
             return {"return_deadline": self.want("within") and self.positive_duration()}
+        if self.take("false"):
+            return {"false_failures_max": self.want("failures", "at", "most") and self.number(10**9 - 1)}
         if word := self.take("guarantee", "resets"):
             return {f"expect_{word}": True}
         self.take("no") or self.expected(
-            '"no failures", "events", "updates", "returns", "guarantee", "resets", "answers" or "coordinates"')
+            '"no failures", "events", "updates", "returns", "guarantee", "resets", "false failures", "answers" or "coordinates"')
         word = self.take("failures", "suspicions", "resurrections", "leaving") or self.expected(
             '"failures", "suspicions", "resurrections" or "leaving"')
         return {f"expect_no_{word}": True}
@@ -361,6 +366,8 @@ def request_for(name: str, text: str, seed: int, members: int = 0) -> Request:
 
 def unmet_expectation(scenario: dict[str, Any], result: dict[str, Any]) -> str | None:
     """Describes the first `expect` statement about totals that the result violates, or returns None."""
+    if (most := scenario.get("false_failures_max")) and result["false_failures"] > most:
+        return f"running members were declared failed {result['false_failures']} times; the scenario expects at most {most}"
     for what, delivered, expected, least in (
             ("deliveries of user events", result["user_deliveries"], result["user_deliveries_expected"], "expect_events"),
             ("answers", result["answers"], result["answers_expected"], "expect_answers")):

@@ -153,6 +153,10 @@ struct machine {
     uint64_t wake_at;          /* time of the valid wake-up event, or TIME_NEVER */
     uint32_t leave_command;
 
+    bool shares_cpu;   /* It is slow, and gets its turns from the shared CPU. */
+    bool wants_cpu;    /* It is waiting for such a turn. */
+    uint64_t cpu_used; /* nanoseconds on a whole core */
+
     struct datagram_list waiting; /* the UDP socket's buffer */
     size_t waiting_bytes;
     struct stream_end *ready, **ready_end; /* queue of readable stream ends */
@@ -192,7 +196,16 @@ struct simulation_counts {
     uint64_t datagrams, datagram_bytes, datagrams_lost;
     uint64_t distant_datagrams; /* sent from one region to another */
     uint64_t streams, stream_bytes;
-    uint64_t steps; /* calls into the core */
+    uint64_t steps;      /* calls into the core */
+    uint64_t bytes_read; /* of datagrams and streams */
+};
+
+enum { WHOLE_CORE = 1000000 };
+
+struct shared_cpu {        /* see shared_cpu.c */
+    uint64_t share;        /* 1 to WHOLE_CORE */
+    uint64_t average_used; /* of the machines that were waiting when one last woke up */
+    bool is_busy;          /* SIM_EVENT_CPU_FREE is queued */
 };
 
 /* A digest of everything that happens in a run, and optionally a line for each step. */
@@ -208,6 +221,7 @@ struct simulation {
     /* The event queue. Events with the same time run in insertion order. */
     struct timer_heap queue;
     struct links links;
+    struct shared_cpu cpu;
     struct machine *machines; /* owned */
     uint32_t member_count;
     uint32_t *owner_of; /* owned; by address, the machine that has or had it */
@@ -282,6 +296,10 @@ void simulation_stall(struct simulation *simulation, uint32_t member, uint64_t d
  * 0. */
 void simulation_slow(struct simulation *simulation, uint32_t member, uint64_t turn,
                      uint64_t duration);
+/* Moves the process to the CPU that all starved processes share, for `duration`, or forever if that
+ * is 0. From now on, that CPU has `share` millionths of a core, which must not be 0. */
+void simulation_starve(struct simulation *simulation, uint32_t member, uint64_t share,
+                       uint64_t duration);
 /* Steps the machine's monotonic clock forward. */
 void simulation_jump(struct simulation *simulation, uint32_t member, uint64_t by);
 void simulation_change_tags(struct simulation *simulation, uint32_t member);

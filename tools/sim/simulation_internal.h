@@ -20,6 +20,7 @@ enum sim_event_kind {
     SIM_EVENT_RESOLVED,  /* pointer: struct resolution */
     SIM_EVENT_SCHEDULED, /* passed to `on_scheduled` */
     SIM_EVENT_LISTED,    /* number: address; detail: 1 adds it to DNS, 0 removes it */
+    SIM_EVENT_CPU_FREE,  /* the shared CPU can run the next machine */
 };
 
 #define NAME_DELAY (1 * NANOSECONDS_PER_MS) /* latency of a DNS lookup */
@@ -97,6 +98,13 @@ void machine_become_fast(struct simulation *simulation, struct machine *machine)
 /* Appends the metadata for the machine's tag_version. */
 void machine_write_meta(const struct simulation *simulation, const struct machine *machine,
                         struct buffer *meta);
+
+/* --- shared_cpu.c --- */
+
+/* Adds a starved machine that has work to do to those that wait for the CPU. */
+void shared_cpu_request(struct simulation *simulation, struct machine *machine);
+/* Handles SIM_EVENT_CPU_FREE. */
+void shared_cpu_run_next(struct simulation *simulation);
 
 /* --- stall.c --- */
 

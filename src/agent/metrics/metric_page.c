@@ -114,6 +114,8 @@ static void write_metric(void *context, const struct metric *metric)
     write_name(page->out, metric, "");
     if (counter)
         buffer_printf(page->out, " %" PRIu64 "\n", metric->count);
+    else if (metric->unit == METRIC_NANOSECONDS)
+        buffer_printf(page->out, " %.9g\n", metric->gauge * 1e-9);
     else
         buffer_printf(page->out, " %.17g\n", metric->gauge);
 }

@@ -47,6 +47,7 @@ struct description {
 #define IN(structure, field) offsetof(struct structure, field), sizeof(((struct structure *)0)->field)
 #define COUNT METRIC_COUNTER, METRIC_PLAIN
 #define LEVEL METRIC_GAUGE, METRIC_PLAIN
+#define DELAY METRIC_GAUGE, METRIC_NANOSECONDS
 #define SIZES METRIC_MEASUREMENTS, METRIC_PLAIN
 #define TIMES METRIC_MEASUREMENTS, METRIC_NANOSECONDS
 #define SWIM(type, name, page, help, field) \
@@ -111,6 +112,9 @@ static const struct description descriptions[] = {
          "Probes with an extended timeout, because the health score is above 0.", degraded_probes),
     SWIM(COUNT, "memberlist.degraded.timeout", "serf_memberlist_degraded_timeouts_total",
          "Members declared failed without all confirmations.", degraded_timeouts),
+    SWIM(DELAY, NULL, "serf_memberlist_starvation_allowance_seconds",
+         "Extra time that each probe gets because this agent is starved of CPU.",
+         starvation_allowance),
     SWIM(TIMES, "memberlist.probeNode", "serf_memberlist_probe_seconds", "Duration of probes.",
          probes),
     SWIM(TIMES, "memberlist.pushPullNode", "serf_memberlist_push_pull_seconds",

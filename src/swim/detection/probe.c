@@ -108,10 +108,12 @@ static void begin_probe(struct swim *swim, uint32_t member)
     probe->incarnation = member_at(&core->table, member)->incarnation;
     probe->nacks_expected = probe->nacks_received = 0;
     probe->sent_at = core->now;
-    probe->deadline = core->now + interval;
+    probe->allowance = starvation_allowance(swim);
+    probe->deadline = core->now + interval + probe->allowance;
     probe->reached_by_tcp = false;
     uint64_t timeout = swim->config.probe_timeout;
-    timer_set(&core->timers, &probe->timer, core->now + (timeout < interval ? timeout : interval));
+    timer_set(&core->timers, &probe->timer,
+              core->now + (timeout < interval ? timeout : interval) + probe->allowance / 2);
     send_direct_ping(swim);
 }
 
@@ -241,9 +243,11 @@ bool probe_on_ack(struct swim *swim, const struct endpoint *from, const struct a
     struct probe *probe = &swim->probe;
     if (probe->phase == PROBE_IDLE || probe->sequence != ack->sequence)
         return false;
-    /* An ack in the indirect phase may have come through a helper, so it gives no round trip. */
-    if (probe->phase == PROBE_DIRECT) {
-        uint64_t round_trip = swim->core->now - probe->sent_at;
+    /* An ack in the indirect phase may have come through a helper, so it gives no round trip. Nor
+     * does one that needed the allowance, because it measures the wait for a CPU. */
+    uint64_t round_trip = swim->core->now - probe->sent_at;
+    bool needed_allowance = probe->allowance > 0 && round_trip > swim->config.probe_timeout;
+    if (probe->phase == PROBE_DIRECT && !needed_allowance) {
         swim_count_round_trip(&swim->metrics, round_trip);
         regions_note_round_trip(swim, probe->member, round_trip);
         reachability_note_round_trip(swim, round_trip);

@@ -3,7 +3,7 @@
  * One member is probed per interval. The probe starts with a direct ping. If no ack arrives within
  * probe_timeout, helpers ping the target and a TCP ping runs in parallel. A target that has not
  * answered by the end of the interval becomes suspect. A member that misses acks or nacks raises
- * its own health score and allows its probes more time. */
+ * its own health score and allows its probes more time. So does one that is starved of CPU. */
 #ifndef SWIM_PROBE_H
 #define SWIM_PROBE_H
 
@@ -29,7 +29,8 @@ struct probe {
     uint32_t incarnation; /* the target's, when the probe started */
     uint32_t nacks_expected, nacks_received;
     uint64_t sent_at, deadline;
-    uint32_t stream; /* of the pending TCP ping, or 0 */
+    uint64_t allowance; /* for starvation; each phase has half of it */
+    uint32_t stream;    /* of the pending TCP ping, or 0 */
     bool reached_by_tcp;
     bool restarted; /* after a local stall; a probe is restarted at most once */
 };

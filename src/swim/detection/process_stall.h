@@ -4,7 +4,9 @@
  * - A stall of more than half of probe_timeout can make a healthy member look silent. The failure
  *   detector checks for it with process_stall_delayed before it blames the target.
  * - A pause of more than gossip_to_the_dead_time makes the member list stale, because the other
- *   members may already have reaped members that died meanwhile. swim_report_pause handles it. */
+ *   members may already have reaped members that died meanwhile. swim_report_pause handles it.
+ *
+ * Delays that keep recurring are the subject of starvation.h. */
 #ifndef SWIM_PROCESS_STALL_H
 #define SWIM_PROCESS_STALL_H
 

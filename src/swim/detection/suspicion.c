@@ -139,7 +139,8 @@ static void send_final_ping(struct swim *swim, struct suspicion *suspicion)
 {
     suspicion->pinged = true;
     suspicion->sequence = local_next_sequence(swim);
-    suspicion->ack_deadline = swim->core->now + swim->config.probe_timeout;
+    suspicion->ack_deadline =
+        swim->core->now + swim->config.probe_timeout + starvation_allowance(swim);
     ping_send_to_suspect(swim, suspicion->member, suspicion->sequence);
     set_deadline(swim, suspicion, suspicion->deadline);
 }

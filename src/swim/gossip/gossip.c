@@ -244,16 +244,34 @@ static bool is_gossip_target(const void *context, uint32_t member)
            core_member_age(swim->core, member) <= swim->config.gossip_to_the_dead_time;
 }
 
+/* Only joins can wait. A late refutation would become a failure, and so would a late leave. */
+static bool has_urgent_broadcasts(const struct swim *swim)
+{
+    const struct swim_hooks *hooks = &swim->hooks;
+    return swim->gossip.changes.count > 0 || swim->core->now < swim->gossip.unpaced_until ||
+           (hooks->has_urgent_broadcasts && hooks->has_urgent_broadcasts(hooks->context));
+}
+
+void swim_suspend_pacing(struct swim *swim)
+{
+    if (is_enabled(swim))
+        swim->gossip.unpaced_until = swim->core->now + swim_broadcast_time(swim);
+}
+
 void swim_schedule_gossip(struct swim *swim)
 {
     struct gossip *gossip = &swim->gossip;
+    if (gossip->pause > 0 && has_urgent_broadcasts(swim)) {
+        gossip->pause = 0;
+        timer_cancel(&swim->core->timers, &gossip->timer);
+    }
     if (timer_armed(&gossip->timer) || !is_enabled(swim))
         return;
     uint64_t now = swim->core->now;
     uint64_t interval = swim->config.gossip_interval;
     if (local_leave_stage(swim) != LEAVE_NOT_STARTED)
         interval /= LEAVE_SPEEDUP;
-    uint64_t earliest = gossip->last_round + interval;
+    uint64_t earliest = gossip->last_round + interval + gossip->pause;
     /* With the rule disabled, wait for the next multiple of the interval, as a ticker would. */
     if (earliest <= now && !swim_rule_enabled(swim, SWIM_RULE_PROMPT))
         earliest += ((now - earliest) / interval + 1) * interval;
@@ -262,6 +280,7 @@ void swim_schedule_gossip(struct swim *swim)
 
 void gossip_hasten(struct swim *swim)
 {
+    swim->gossip.pause = 0;
     if (is_enabled(swim))
         timer_set(&swim->core->timers, &swim->gossip.timer, swim->core->now);
 }
@@ -286,6 +305,8 @@ void swim_gossip_now(struct swim *swim)
     uint32_t targets[GOSSIP_NODES_MAX];
     assert(swim->config.gossip_nodes <= GOSSIP_NODES_MAX);
     swim->metrics.gossip_ticks++;
+    swim->gossip.pause = 0;
+    bool has_backlog = false;
     uint32_t count = member_table_pick(&core->table, &core->random, swim->config.gossip_nodes,
                                        targets, is_gossip_target, swim);
     if (count == 0)
@@ -296,11 +317,14 @@ void swim_gossip_now(struct swim *swim)
         add_broadcasts(swim, swim_gossip_limit(swim));
         if (swim->compound.count == 0)
             return;
+        has_backlog = swim->compound.parts.size > swim_gossip_limit(swim) / 2;
         if (member_at(&core->table, targets[i])->state != NODE_DEAD ||
             !swim_rule_enabled(swim, SWIM_RULE_DEAD_FILTER) ||
             replace_with_dead_message(swim, targets[i]))
             datagram_send_to_member(swim, targets[i]);
     }
+    if (has_backlog)
+        swim->gossip.pause = starvation_gossip_pause(swim);
     swim_schedule_gossip(swim);
 }
 

@@ -39,6 +39,8 @@ struct gossip {
     struct broadcast_queue changes, arrivals;
     struct timer timer;  /* armed only while there may be something to send */
     uint64_t last_round; /* the next round is at least one interval after this time */
+    uint64_t pause;      /* and this much later, while a starved member paces a backlog of joins */
+    uint64_t unpaced_until; /* see swim_suspend_pacing */
     struct timer waits[GOSSIP_WAITS];
     uint64_t wait_deadlines[GOSSIP_WAITS];
 };

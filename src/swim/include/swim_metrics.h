@@ -72,6 +72,7 @@ struct swim_metrics {
     uint32_t probes_unanswered; /* a gauge: consecutive probes that failed */
     uint32_t unreachable;       /* a gauge: members whose machines do not answer (reachability.h) */
     uint64_t unreachable_verdicts;
+    uint64_t starvation_allowance; /* a gauge, in nanoseconds (starvation.h) */
     uint64_t gossip_ticks;
     uint64_t broadcasts_sent;     /* transmissions of alive, suspect and dead messages */
     uint64_t plaintext_accepted;  /* unencrypted packets and streams, although there is a key */

@@ -225,3 +225,19 @@ TEST(stats_count_queued_events_and_queries_separately)
     buffer_fini(&error);
     serf_node_free(node);
 }
+
+TEST(leave_intents_and_events_are_urgent_until_they_are_sent_but_join_intents_are_not)
+{
+    struct serf_node *node = serf_node_new(NULL);
+    serf_node_receive_alive(node, 2, 1);
+    serf_node_receive_join(node, "joiner", 1);
+    assert_int_not_equal(node->serf->queues.intents.count, 0);
+    assert_false(queues_have_urgent_broadcasts(node->serf));
+    serf_node_receive_leave(node, "leaver", 2, false);
+    assert_true(queues_have_urgent_broadcasts(node->serf));
+    serf_node_run(node, SECONDS(2));
+    assert_false(queues_have_urgent_broadcasts(node->serf));
+    serf_node_receive_event(node, "deploy", "", 1);
+    assert_true(queues_have_urgent_broadcasts(node->serf));
+    serf_node_free(node);
+}

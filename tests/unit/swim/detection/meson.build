@@ -4,6 +4,7 @@ foreach name : [
     'test_probe',
     'test_probe_failure',
     'test_reachability',
+    'test_starvation',
     'test_suspicion',
     'test_suspicion_confirmations',
   ]
