@@ -17,6 +17,7 @@ foreach name : [
     'test_identical_events',
     'test_join_policy',
     'test_key_distribution',
+    'test_large_events',
     'test_large_tags',
     'test_leases',
     'test_leaving',

@@ -13,9 +13,10 @@ enum {
     DEPLOY_EVERY = 3,
     TWIN_EVERY = 4 * DEPLOY_EVERY,
     NUMBER_SIZE = 4,
+    PADDING = 0xff,
+    UNPADDED_EVERY = 7,
 };
 
-static const uint64_t handler_time = 100 * NANOSECONDS_PER_MS;
 /* A member can list its first peer this long before their push/pull has ended. */
 static const uint64_t joining_time = 2 * NANOSECONDS_PER_S;
 /* An event's age omits its time in transit, so it can look this much younger than it is. */
@@ -39,6 +40,7 @@ struct history {
     uint64_t clock_cluster;       /* its cluster id, once it has peers and its clock has moved */
     bool restarted;               /* since it ran */
     uint64_t longest_transit;     /* of the stream data that it has read */
+    uint64_t backlog_since;       /* when its send queue was last empty; 0 while it is */
     uint64_t missed;              /* as reported by the core */
     uint8_t ran[USER_EVENTS_MAX]; /* a bit for each handler */
     bool reported[USER_EVENTS_MAX]; /* a report of missed events has covered its Lamport time */
@@ -65,6 +67,7 @@ struct guarantee {
     bool formed;               /* all members have agreed once, and were then in the cluster */
     uint64_t merged_at;        /* when a member last changed its clock_cluster */
     uint64_t pauses, jumps;    /* their total durations */
+    uint64_t longest_backlog;  /* of large events in any send queue */
     bool from_cluster[USER_EVENTS_MAX]; /* the sender was in the cluster */
     bool has_twin[USER_EVENTS_MAX];     /* the next event has the same payload */
     uint32_t senders[USER_EVENTS_MAX];  /* of twins */
@@ -111,6 +114,7 @@ void guarantee_started(struct simulation *simulation, uint32_t member, bool rest
     history->started = simulation->now;
     history->connected = TIME_NEVER;
     history->restarted = true;
+    history->backlog_since = 0;
     history->clock_cluster = 0;
     simulation->guarantee->rebuilt |= simulation->guarantee->formed && simulation->up_count == 1;
 }
@@ -164,13 +168,19 @@ static uint64_t max_age(const struct simulation *simulation)
     return simulation->profiles[0].reconnect_timeout;
 }
 
+/* It takes hundreds of large events to fill the window, and the handlers must keep up with them. */
+static uint64_t handler_time(const struct simulation *simulation)
+{
+    return (simulation->payload_size > 0 ? 10 : 100) * NANOSECONDS_PER_MS;
+}
+
 /* Returns UINT32_MAX for a payload that guarantee_send has not made. */
 static uint32_t number_in(struct span payload)
 {
-    uint32_t number = 0;
-    for (size_t i = 0; i < payload.size; i++)
-        number = number << 8 | payload.data[i];
-    return payload.size == NUMBER_SIZE && number < USER_EVENTS_MAX ? number : UINT32_MAX;
+    bool is_padded = payload.size > NUMBER_SIZE && payload.data[NUMBER_SIZE] == PADDING;
+    uint32_t number =
+        payload.size == NUMBER_SIZE || is_padded ? read_u32(payload.data) : UINT32_MAX;
+    return number < USER_EVENTS_MAX ? number : UINT32_MAX;
 }
 
 void guarantee_formed(struct simulation *simulation)
@@ -207,13 +217,20 @@ static void note_unity(struct simulation *simulation)
 static bool send_number(struct simulation *simulation, struct machine *machine, uint32_t event)
 {
     const struct guarantee *guarantee = simulation->guarantee;
-    BUFFER(payload, NUMBER_SIZE);
+    BUFFER(payload, USER_EVENT_SIZE_MAX);
     buffer_append_u32(&payload, event);
+    while (event % UNPADDED_EVERY != 0 && payload.size < simulation->payload_size)
+        buffer_append_u8(&payload, PADDING);
     if (!machine->serf->exchange.has_met)
         guarantee->histories[machine->number].early_ltimes[event] = machine->serf->clocks.event;
+    /* The checks at the end would overlook an event that no member has ever held. */
+    uint64_t ltime = machine->serf->clocks.event;
     serf_user_event(machine->serf, machine_now(simulation, machine),
                     span_text(is_deploy(event) ? "deploy" : "job"), buffer_span(&payload),
                     is_deploy(event), IGNORED_ERROR);
+    if (machine->serf->clocks.event > ltime && !event_window_first(&machine->serf->window, ltime))
+        checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, machine->number,
+                        CHECKER_NO_MEMBER, "it dropped its own user event %" PRIu32, event);
     return guarantee->histories[machine->number].in_cluster != TIME_NEVER ||
            (guarantee->rebuilt && machine->serf->cutoff.joined);
 }
@@ -286,7 +303,7 @@ static void queue_event(struct simulation *simulation, uint32_t member, const st
                         number);
     note_ltime(simulation->guarantee, number_in(effect->user.payload), effect->user.ltime);
     if (history->next == history->count)
-        history->next_due = simulation->now + handler_time;
+        history->next_due = simulation->now + handler_time(simulation);
     history->queue[history->count++] =
         (struct waiting_event){{effect->user.ltime, effect->user.mark}, number};
 }
@@ -349,7 +366,9 @@ static bool is_last_member(const struct simulation *simulation, const struct mac
 void guarantee_stopping(struct simulation *simulation, const struct machine *machine)
 {
     const struct event_gaps *gaps = &machine->serf->gaps;
-    if (gaps->some_lost)
+    /* Large events overflow the window during partitions. Such losses are found by their ids, which
+     * the snapshot then calls done. */
+    if (gaps->some_lost || (simulation->payload_size > 0 && gaps->missed > 0))
         mark_reported(simulation, machine->number, gaps->first_missed, gaps->last_missed);
     if (is_last_member(simulation, machine))
         memset(simulation->guarantee->from_cluster, 0, sizeof simulation->guarantee->from_cluster);
@@ -403,6 +422,7 @@ static void run_handler(struct simulation *simulation, uint32_t member,
     uint64_t sent = simulation->checker->deliveries.event_times[event->number];
     uint64_t transit =
         history->longest_transit > transit_time ? history->longest_transit : transit_time;
+    transit += simulation->guarantee->longest_backlog;
     const char *fault = NULL;
     if (history->ran[event->number] >> handler & 1)
         fault = "for the second time";
@@ -424,11 +444,26 @@ static void run_handler(struct simulation *simulation, uint32_t member,
     simulation->guarantee->deploy_ltimes[event->number] = event->id.ltime;
 }
 
+/* Large events can wait for seconds in the send queue of a slow member, which their age omits. */
+static void note_backlog(struct simulation *simulation, const struct machine *machine)
+{
+    struct guarantee *guarantee = simulation->guarantee;
+    uint64_t *since = &guarantee->histories[machine->number].backlog_since;
+    if (*since == 0)
+        *since = simulation->now;
+    if (simulation->now - *since > guarantee->longest_backlog)
+        guarantee->longest_backlog = simulation->now - *since;
+    if (machine->serf->overlay.count == 0)
+        *since = 0;
+}
+
 void guarantee_run_handlers(struct simulation *simulation, struct machine *machine)
 {
+    if (simulation->payload_size > 0)
+        note_backlog(simulation, machine);
     struct history *history = &simulation->guarantee->histories[machine->number];
     for (; history->next < history->count && history->next_due <= simulation->now;
-         history->next_due += handler_time) {
+         history->next_due += handler_time(simulation)) {
         const struct waiting_event *event = &history->queue[history->next];
         uint32_t handler = serf_event_handler_has_run(machine->serf, event->id, 0) ? 1 : 0;
         run_handler(simulation, machine->number, event, handler);
@@ -471,6 +506,7 @@ static void find_merged_twins(const struct simulation *simulation, uint64_t held
         uint64_t sent = deliveries->event_times[event];
         if (guarantee->has_twin[event] && held[event + 1] == 0 &&
             simulation->profiles[0].event_buffer > deliveries->event_count &&
+            simulation->payload_size == 0 &&
             has_run_since(simulation, guarantee->senders[event], sent) &&
             has_run_since(simulation, guarantee->senders[event + 1], sent))
             held[event + 1] = held[event];

@@ -221,6 +221,15 @@ def large_members(dice: Dice) -> list[str]:
     return [f"large {('all', '0%..50%', '2')[dice.draw(0, 2)]}", changes] + ["unfragmented"] * (dice.draw(0, 3) > 0)
 
 
+def large_events(dice: Dice, lines: list[str]) -> list[str]:
+    """An eighth of the scenarios whose network carries fragments send more bytes of events than the window holds."""
+    if "unfragmented" in lines or dice.draw(0, 7):
+        return []
+    senders = dice.draw(1, 3)
+    flood = f"every {dice.draw(50, 100) * senders}ms {dice.draw(700, 1000) // senders} times event any {senders}"
+    return [f"payload {dice.draw(7500, 9100)}", f"at {dice.draw(FORMING_S, 40)}s {flood}"]
+
+
 def family_of(seed: int) -> Callable[[Dice], list[str]] | None:
     """Returns the function that writes a seed's scenario, or None for a mix of all short faults."""
     if seed % 2 == 1:
@@ -232,6 +241,7 @@ def random_scenario(seed: int) -> str:
     dice = Dice(seed)
     if family := family_of(seed):
         lines = family(dice) + large_members(dice)
+        lines += large_events(dice, lines)
         return "\n".join([f"# Random scenario {seed}.", *lines, "expect resets", "run until agreed for 60s", ""])
     members = dice.draw(3, 24)
     lines = [f"# Random scenario {seed}.", f"members {members}"]
@@ -253,6 +263,7 @@ def random_scenario(seed: int) -> str:
         lines.append(f"at {dice.draw(FORMING_S, FORMING_S + FAULTS_S)}s restart any {dice.draw(1, members)} over "
                      f"{dice.draw(1, 40)}s{' gracefully' * dice.draw(0, 1)} after {dice.draw(0, 8000)}ms")
     lines += failover_times(dice, members) + large_members(dice)
+    lines += large_events(dice, lines)
     # Most runs end once the suspicions from before convergence are over. One in eight waits for every bound.
     agreed = "run until agreed for 5m" if choice in (1, 3) else "run until agreed for 60s"
     return "\n".join([*lines, "expect resets", "run until settled" if seed % 8 == 0 else agreed, ""])

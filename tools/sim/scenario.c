@@ -32,6 +32,7 @@ static const struct value action_values[] = {
 static const struct value scenario_values[] = {
     VALUE(scenario, member_count),
     VALUE(scenario, event_window),
+    VALUE(scenario, payload_size),
     VALUE(scenario, reconnect_timeout),
     VALUE(scenario, crash_bound),
     VALUE(scenario, healing_bound),
@@ -265,6 +266,8 @@ void scenario_setup(const struct scenario *scenario, struct simulation_config *c
             config->profiles[i].disabled_mechanisms = ~0u;
         if (scenario->event_window > 0)
             config->profiles[i].event_buffer = scenario->event_window;
+        if (scenario->payload_size > 0)
+            config->profiles[i].user_event_size_limit = USER_EVENT_SIZE_MAX;
         if (scenario->reconnect_timeout > 0)
             config->profiles[i].reconnect_timeout = scenario->reconnect_timeout;
         read_values(scenario->swim, swim_values, &config->profiles[i].swim);

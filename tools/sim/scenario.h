@@ -116,6 +116,7 @@ struct scenario {
     struct member_set large; /* the members with large tags */
     bool drops_fragments;
     bool is_baseline;           /* no member has any of the Serf layer's or the agent's additions */
+    uint32_t payload_size;      /* as in struct simulation */
     uint32_t event_window;      /* overrides event_buffer, unless it is 0 */
     uint64_t reconnect_timeout; /* likewise */
     struct link link;

@@ -13,6 +13,7 @@ from sim.engine import Failure, Request
 BYTES_MAX = 65536
 MEMBERS_MAX = 65536
 EVENT_WINDOW = 4096  # the default of event_buffer in src/serf/serf_config.c
+PAYLOAD_MAX = 9100  # fits into the highest user_event_size_limit
 PROFILE_RULES_MAX = 8  # as in scenario.h, like SIDES_MAX and SET_ITEMS_MAX
 SIDES_MAX = 6
 SET_ITEMS_MAX = 32
@@ -259,6 +260,8 @@ class Reader:
             scenario["founders"] = self.number(MEMBERS_MAX)
         elif self.take("window"):
             scenario["event_window"] = self.number(EVENT_WINDOW)
+        elif self.take("payload"):
+            scenario["payload_size"] = self.number(PAYLOAD_MAX)
         elif self.take("profile"):
             word = self.take(*PROFILES) or self.expected("lan, wan, local or serf")
             members = self.set() if self.take("of") else [[ALL, 0, 0]]

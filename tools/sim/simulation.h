@@ -240,7 +240,8 @@ struct simulation {
     uint64_t past_end;             /* the first Lamport time after those of past.h, or 0 */
     struct exclusions *exclusions; /* owned; NULL unless a member has a failover_time */
     bool drops_fragments;
-    const char *tags; /* borrowed; if not NULL, every member has this text as its only tag */
+    uint32_t payload_size; /* guarantee_send pads most events to this many bytes */
+    const char *tags;      /* borrowed; if not NULL, every member has this text as its only tag */
     struct sim_trace trace;
     struct simulation_counts counts;
     uint32_t unchecked_steps; /* since the last call of serf_check_invariants */

@@ -211,7 +211,8 @@ void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state,
         unsent_events_release(serf, state->event_ltime);
     }
     struct event_slice unsent = is_legacy ? unsent_legacy_events(serf) : (struct event_slice){0};
-    event_slice_merge(serf, state, is_legacy ? accept_listed_by_legacy_peer : accept_listed);
+    event_slice_merge(serf, state, summary.floor,
+                      is_legacy ? accept_listed_by_legacy_peer : accept_listed);
     bool some_missed = from_peer && evicted_events_merge(serf, &summary);
     event_gaps_notice(serf, clock); /* the state of a failed member advances the clock too */
     if (!from_peer)

@@ -353,7 +353,7 @@ static void merge_slice(struct serf *serf, const struct serf_push_pull *state,
                         const struct event_summary *summary)
 {
     uint64_t clock = serf->clocks.event;
-    event_slice_merge(serf, state, accept_fetched);
+    event_slice_merge(serf, state, summary->floor, accept_fetched);
     serf->fetch->result.some_missed |= evicted_events_merge(serf, summary);
     serf->fetch->progress = PROGRESS_SLICES;
     event_gaps_notice(serf, clock);

@@ -34,6 +34,12 @@ void event_history_witness(struct serf *serf, uint64_t ltime)
     serf->clocks.event = clock;
 }
 
+void event_history_follow_floor(struct serf *serf, uint64_t floor)
+{
+    if (floor > serf->window.floor && floor <= serf->clocks.event)
+        raise_floor(serf, floor);
+}
+
 static void log_refusal(struct serf *serf, const struct user_event *event,
                         enum window_result result)
 {
@@ -55,14 +61,15 @@ enum window_result event_history_add(struct serf *serf, const struct user_event 
 {
     struct event_window *window = &serf->window;
     event_history_witness(serf, event->id.ltime);
-    /* However large the events are, the window keeps as many times as HashiCorp Serf does. */
-    while (event_window_lacks_space(window, event) &&
-           window->floor + SERF_EVENT_TIMES < serf->clocks.event)
+    /* The oldest times make way. If the event's own time is the oldest, that goes too. Otherwise
+     * each member would keep different events of it, and offer them to the others forever. */
+    while (event_window_lacks_space(window, event) && window->floor < serf->clocks.event)
         raise_floor(serf, window->floor + 1);
     enum window_result result = event_window_add(window, event);
     if (result == WINDOW_NEW || result == WINDOW_RELEARNED)
         swim_note_user_state_change(serf->swim);
-    else
+    else if ((result == WINDOW_TOO_OLD || result == WINDOW_FULL) &&
+             evicted_events_add_refused(serf, event))
         log_refusal(serf, event, result);
     return result;
 }
@@ -145,7 +152,8 @@ static void write_evicted(const struct serf *serf, uint64_t from, struct buffer 
     for (uint32_t i = 0; i < serf->evicted.count; i++) {
         const struct evicted_event *event = &serf->evicted.events[i];
         struct event_record record = {.kind = EVENT_RECORD_DONE, .id = {event->ltime, event->mark}};
-        if (event->ltime >= from && !event_progress_find(&serf->progress, record.id))
+        if (event->ltime >= from && event->ltime < serf->window.floor &&
+            !event_progress_find(&serf->progress, record.id))
             snapshot_write_event(out, &record);
     }
 }

@@ -14,8 +14,15 @@ struct serf;
 /* Advances the event clock past `ltime`, and evicts what falls out of the window. */
 void event_history_witness(struct serf *serf, uint64_t ltime);
 
-/* Witnesses an event's time and adds it to the window, evicting older ones if it needs space. Logs
- * why if it is too old or beyond a limit. */
+/* Evicts the times before the floor of a peer's window, whose clock has been witnessed.
+ *
+ * With large events, the floor depends on which of them a member has received. A time that one
+ * member has evicted and another has not is compared neither by its events nor by their ids, so a
+ * loss there would go unnoticed. All members therefore move to the highest floor. */
+void event_history_follow_floor(struct serf *serf, uint64_t floor);
+
+/* Witnesses an event's time and adds it to the window, evicting the oldest ones if it needs space.
+ * An unknown event that is too old or beyond a limit is logged, and counted as missed. */
 enum window_result event_history_add(struct serf *serf, const struct user_event *event);
 
 /* Stops passing on the event of an entry, and keeps only its id. */

@@ -227,10 +227,12 @@ static void relearn_listed(struct serf *serf, const struct user_event *event)
         user_event_accept(serf, event, EVENT_FROM_STATE);
 }
 
-void event_slice_merge(struct serf *serf, const struct serf_push_pull *state, event_visitor *accept)
+void event_slice_merge(struct serf *serf, const struct serf_push_pull *state, uint64_t floor,
+                       event_visitor *accept)
 {
     if (state->event_ltime > 0)
         event_history_witness(serf, state->event_ltime - 1);
+    event_history_follow_floor(serf, floor);
     event_slice_visit(serf, state->events, relearn_listed);
     event_slice_visit(serf, state->events, accept);
 }

@@ -42,8 +42,9 @@ typedef void event_visitor(struct serf *serf, const struct user_event *event);
  * `visit` NULL, it only checks that. */
 bool event_slice_visit(struct serf *serf, struct span encoded, event_visitor *visit);
 
-/* Advances the event clock to that of a well-formed state, and passes its events to `accept`. */
-void event_slice_merge(struct serf *serf, const struct serf_push_pull *state,
+/* Advances the event clock to that of a well-formed state, and passes its events to `accept`.
+ * `floor` is that of the sender's window, or 0 if it has sent no summary. */
+void event_slice_merge(struct serf *serf, const struct serf_push_pull *state, uint64_t floor,
                        event_visitor *accept);
 
 /* Accepts an event of a state. If it is new here and `rebroadcast` is set, it is also broadcast,

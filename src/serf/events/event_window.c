@@ -250,18 +250,20 @@ static struct window_entry *find_event(const struct event_window *window,
     return without_body;
 }
 
-static bool fits(const struct event_window *window, const struct user_event *event)
+/* `entry` is the event's entry without a body, or NULL. */
+static bool fits(const struct event_window *window, const struct user_event *event,
+                 const struct window_entry *entry)
 {
-    return window->bytes + EVENT_OVERHEAD + event->name.size + event->payload.size <=
-           EVENT_WINDOW_BYTES_MAX;
+    size_t size = (entry ? 0 : EVENT_OVERHEAD) + event->name.size + event->payload.size;
+    return window->bytes + size <= EVENT_WINDOW_BYTES_MAX;
 }
 
 bool event_window_lacks_space(const struct event_window *window, const struct user_event *event)
 {
-    if (event->id.ltime < window->floor || fits(window, event))
+    if (event->id.ltime < window->floor || fits(window, event, NULL))
         return false;
     const struct window_entry *entry = find_event(window, event);
-    return !entry || !entry->body;
+    return !entry || (!entry->body && !fits(window, event, entry));
 }
 
 static struct atom *intern_body(struct event_window *window, const struct user_event *event)
@@ -303,7 +305,8 @@ enum window_result event_window_add(struct event_window *window, const struct us
     }
     if (event->id.ltime < window->floor)
         return WINDOW_TOO_OLD;
-    if (!fits(window, event) || event_window_count(window, event->id.ltime) >= RING_IDS_MAX)
+    if (!fits(window, event, entry) ||
+        (!entry && event_window_count(window, event->id.ltime) >= RING_IDS_MAX))
         return WINDOW_FULL;
     enum window_result result = entry ? WINDOW_RELEARNED : WINDOW_NEW;
     struct atom *body = intern_body(window, event);

@@ -108,7 +108,12 @@ static void trim(struct serf *serf)
         return;
     sort(evicted);
     uint32_t excess = evicted->count > limit ? evicted->count - limit : 1;
-    evicted_events_forget(serf, end_of_bucket(evicted->events[excess - 1].ltime));
+    uint64_t end = end_of_bucket(evicted->events[excess - 1].ltime);
+    /* With many concurrent events, the bucket that is still being filled can exceed the limit by
+     * itself. Dropping all of it would hide every loss until the floor reaches the next one. */
+    if (end > evicted->events[evicted->count - 1].ltime)
+        end = evicted->events[(excess - 1 + evicted->count) / 2].ltime + 1;
+    evicted_events_forget(serf, end);
 }
 
 static int32_t to_seconds(int64_t sent_at)
@@ -322,22 +327,33 @@ static void count_missed(struct serf *serf, struct event_id id)
     record_event(serf, &(struct event_record){.kind = EVENT_RECORD_DONE, .id = id}, false);
 }
 
-/* Adds an id after the `known` sorted ones, unless it is among them. Returns whether it was missed.
- * A time for which no event is known has been counted as a gap, or was never owed. */
+/* Returns the entry for an id among the first `known`, which are sorted, or NULL. */
+static struct evicted_event *find(const struct evicted_events *evicted, uint32_t known,
+                                  const struct evicted_event *id)
+{
+    return known > 0 ? bsearch(id, evicted->events, known, sizeof *id, compare_ids) : NULL;
+}
+
+/* An evicted time for which no event is known has been counted as a gap, or was never owed. */
+static bool has_time(const struct evicted_events *evicted, uint32_t known, uint64_t ltime)
+{
+    uint32_t position = position_of(evicted, known, ltime);
+    return position < known && evicted->events[position].ltime == ltime;
+}
+
+/* Adds an id after the `known` sorted ones, unless it is among them. Returns whether it was missed. */
 static bool learn(struct serf *serf, uint32_t known, const struct user_event *event)
 {
     struct evicted_events *evicted = &serf->evicted;
     const struct evicted_event learned = {event->id.ltime, event->id.mark,
                                           to_seconds(event->sent_at)};
-    struct evicted_event *same =
-        known > 0 ? bsearch(&learned, evicted->events, known, sizeof learned, compare_ids) : NULL;
+    struct evicted_event *same = find(evicted, known, &learned);
     if (same) {
         if (same->sent_at == NOT_PASSED_ON)
             same->sent_at = learned.sent_at;
         return false;
     }
-    uint32_t position = position_of(evicted, known, learned.ltime);
-    bool left_no_gap = position < known && evicted->events[position].ltime == learned.ltime;
+    bool left_no_gap = has_time(evicted, known, learned.ltime);
     if (!append(evicted, learned))
         return false;
     evicted->unsorted = true;
@@ -363,4 +379,40 @@ bool evicted_events_merge(struct serf *serf, const struct event_summary *summary
     }
     trim(serf);
     return some_missed;
+}
+
+/* --- refused events --- */
+
+/* Keeps the table sorted, because the next refusal searches it. If memory runs out, another copy of
+ * the event is counted again. */
+static void insert(struct evicted_events *evicted, struct evicted_event id)
+{
+    uint32_t position = position_of(evicted, evicted->count, id.ltime);
+    if (!append(evicted, id))
+        return;
+    struct evicted_event *events = evicted->events;
+    while (compare_ids(&events[position], &id) < 0)
+        position++;
+    memmove(&events[position + 1], &events[position], (evicted->count - 1 - position) * sizeof id);
+    events[position] = id;
+}
+
+bool evicted_events_add_refused(struct serf *serf, const struct user_event *event)
+{
+    struct evicted_events *evicted = &serf->evicted;
+    const struct evicted_event id = {event->id.ltime, event->id.mark, to_seconds(event->sent_at)};
+    sort(evicted);
+    if (find(evicted, evicted->count, &id))
+        return false;
+    bool left_no_gap =
+        id.ltime >= serf->window.floor || has_time(evicted, evicted->count, id.ltime);
+    if (!left_no_gap || !serf->cutoff.joined || event_cutoff_excludes(&serf->cutoff, event))
+        return true;
+    count_missed(serf, event->id);
+    event_gaps_notice(serf, serf->clocks.event);
+    if (id.ltime >= evicted->from) {
+        insert(evicted, id);
+        trim(serf);
+    }
+    return true;
 }

@@ -10,6 +10,9 @@
  * Such an event is not delivered. Its holders evict it as soon as they see the higher clock, and a
  * member that has lost its ids could not tell whether it has run it.
  *
+ * The table also has the ids of events that the window has refused, so that each is reported once.
+ * Those can be at or above the floor, and take part in push/pull only after it has passed them.
+ *
  * The ids are only needed after an outage, so few are kept while all members are reachable. */
 #ifndef SERF_EVICTED_EVENTS_H
 #define SERF_EVICTED_EVENTS_H
@@ -47,6 +50,10 @@ void evicted_events_restore(struct serf *serf, const struct snapshot *restored);
 /* Adds an entry that the window evicts. Only the ids of entries with a body are passed on, and
  * of identical twins only the first. */
 void evicted_events_add(struct serf *serf, const struct window_entry *entry);
+
+/* Counts an event that the window has refused as missed and adds its id, unless it was not owed to
+ * this member or has left a gap. Returns false if the id is known, so that this is just a copy. */
+bool evicted_events_add_refused(struct serf *serf, const struct user_event *event);
 
 /* Discards the ids before `ltime`, and stops learning about those times. */
 void evicted_events_forget(struct serf *serf, uint64_t ltime);

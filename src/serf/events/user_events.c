@@ -142,7 +142,9 @@ bool user_event_send(struct serf *serf, struct span name, struct span payload, b
     add_nonce(serf, &event, &message);
     if (message.failed)
         return buffer_refuse(error, "out of memory");
-    handle_user_event(serf, &event);
+    if (!handle_user_event(serf, &event))
+        return buffer_refuse(error, "user event not sent: it could not be stored, because this "
+                                    "member is out of memory or its Lamport clock is exhausted");
     if (unsent_events_add(serf, event.ltime))
         return true;
     struct atom *gossiped =
