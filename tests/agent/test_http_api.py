@@ -344,6 +344,7 @@ def test_a_watcher_that_falls_behind_gets_a_reset_in_place_of_what_it_missed(age
         assert record["name"] == str(expected)
         expected += 1
     assert record == api.watch(last_id=absent.last_id).next() == {"event": "reset", "reason": "slow-client"}
+    api.agent.wait_log("Resetting HTTP watcher .* fallen behind")
     # The kernel may have taken more of the stream during the flood. Then the reset came early, and further events
     # follow it, but never with a gap that has no reset of its own.
     while record.get("name") != "afterward":

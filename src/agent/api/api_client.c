@@ -72,6 +72,7 @@ static void write_error(struct api_client *client, enum api_error error, const c
 {
     BUFFER(body, RPC_RESPONSE_SIZE_MAX);
     struct json_writer json = json_writer_make(&body, JSON_STYLE_COMPACT);
+    api_refusals_add(&client->server->refusals, client->connection, error, message);
     json_begin_object(&json);
     json_field_text(&json, "code", api_error_code(error));
     json_field_text(&json, "error", message);

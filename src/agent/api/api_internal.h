@@ -8,6 +8,7 @@
 #ifndef API_API_INTERNAL_H
 #define API_API_INTERNAL_H
 
+#include "api_refusals.h"
 #include "api_request.h"
 #include "api_server.h"
 #include "continuity.h"
@@ -67,6 +68,7 @@ struct api_server {
     struct text_list local_names; /* read when the first client connects */
     struct rpc_log_limiter refusal_log;
     bool logging; /* for the limiter */
+    struct api_refusals refusals;
 
     struct api_client *clients;
     uint32_t client_count;
@@ -132,6 +134,7 @@ void api_client_resume(struct api_client *client);
 void api_respond_empty(struct api_client *client);
 /* Sends a 200 response with `body`, or an error if the buffer has failed. */
 void api_respond_json(struct api_client *client, const struct buffer *body);
+/* Sends an error, and logs and counts it (api_refusals.h). */
 void api_respond_error(struct api_client *client, enum api_error error, const char *message);
 void api_respond_wrong_method(struct api_client *client, const char *allowed);
 /* Send a 200 response in pieces. An empty piece ends it. HTTP/1.0 has no chunks, so there the end of

@@ -23,10 +23,6 @@
 
 static bool refuse(struct api_client *client, enum api_error error, const char *message)
 {
-    char remote[CONNECTION_TEXT_SIZE];
-    rpc_log_limited(&client->server->refusal_log, LOG_LEVEL_ERR,
-                    "agent.ipc: Refused HTTP request from %s: %s",
-                    connection_remote_text(client->connection, remote), message);
     client->closing = true;
     api_respond_error(client, error, message);
     return false;

@@ -172,6 +172,7 @@ struct api_server *api_server_new(const struct api_server_config *config, struct
     server->auth_key = strdup(config->auth_key);
     loop_task_init(&server->refresh, config->loop, refresh, server);
     if (!server->auth_key || !loop_timer_init(&server->tick, config->loop, on_tick, server) ||
+        !api_refusals_init(&server->refusals, config) ||
         !rpc_log_limiter_init(&server->refusal_log, config->loop, config->log, &server->logging))
         buffer_append_text(error, "out of memory");
     else if (draw(&server->instance, sizeof server->instance, error) &&
@@ -198,6 +199,7 @@ void api_server_free(struct api_server *server)
     loop_timer_fini(&server->job_step);
     if (server->tick.loop)
         loop_timer_fini(&server->tick);
+    api_refusals_fini(&server->refusals);
     rpc_log_limiter_fini(&server->refusal_log);
     number_map_fini(&server->queries);
     event_backlog_fini(&server->backlog);

@@ -169,12 +169,23 @@ static void send_reset(struct api_watcher *watcher, const char *reason)
     send_buffer(watcher, &out);
 }
 
+static void reset_slow_client(struct api_watcher *watcher)
+{
+    char remote[CONNECTION_TEXT_SIZE];
+    rpc_log_limited(&watcher->client->server->refusal_log, LOG_LEVEL_WARN,
+                    "agent.ipc: Resetting HTTP watcher %s: it has fallen behind the %d events and "
+                    "queries (%d bytes) that the agent keeps",
+                    connection_remote_text(watcher->client->connection, remote),
+                    BACKLOG_RECORDS_MAX, BACKLOG_BYTES_MAX);
+    send_reset(watcher, "slow-client");
+}
+
 static void send_backlog(struct api_watcher *watcher)
 {
     const struct event_backlog *backlog = &watcher->client->server->backlog;
     while (watcher->position < backlog->next && api_client_is_writable(watcher->client)) {
         if (watcher->position < backlog->oldest) {
-            send_reset(watcher, "slow-client");
+            reset_slow_client(watcher);
             return;
         }
         const struct backlog_record *record = event_backlog_at(backlog, watcher->position++);
@@ -374,7 +385,7 @@ static void start(struct api_watcher *watcher, struct span last_event_id)
              watcher->position > server->backlog.next)
         send_reset(watcher, "restart");
     else if (watcher->position < server->backlog.oldest)
-        send_reset(watcher, "slow-client");
+        reset_slow_client(watcher);
     send_members(watcher);
     send_backlog(watcher);
 }

@@ -3,6 +3,7 @@ api_sources = files(
   'api_error.c',
   'api_jobs.c',
   'api_queries.c',
+  'api_refusals.c',
   'api_request.c',
   'api_routes.c',
   'api_server.c',

@@ -58,6 +58,9 @@ struct description {
     {type, name, page, NULL, help, FROM_NODE, IN(node_metrics, field)}
 #define AGENT(name, page, help, field) \
     {COUNT, name, page, NULL, help, FROM_AGENT, IN(agent_metrics, field)}
+#define REFUSED(reason, kind, help) \
+    {COUNT, NULL, "serf_agent_api_refused_total", "reason=\"" reason "\"", help, \
+     FROM_AGENT, IN(agent_metrics, api_refusals[REFUSAL_##kind])}
 #define DNS(name, page, label, help, field) \
     {COUNT, "agent.dns." name, page, label, help, FROM_AGENT, IN(agent_metrics, dns.field)}
 #define RCODE(name, code, help) \
@@ -71,6 +74,13 @@ struct description {
 static const struct description descriptions[] = {
     AGENT("agent.ipc.accept", "serf_agent_ipc_accepted_total", "RPC connections accepted.", ipc_accepted),
     AGENT("agent.ipc.command", "serf_agent_ipc_commands_total", "RPC commands received.", ipc_commands),
+    REFUSED("too-large", TOO_LARGE, "Requests that the HTTP API refused, by reason."),
+    REFUSED("busy", BUSY, NULL),
+    REFUSED("tags-refused", TAGS, NULL),
+    REFUSED("timeout", TIMEOUT, NULL),
+    REFUSED("unavailable", UNAVAILABLE, NULL),
+    REFUSED("denied", DENIED, NULL),
+    REFUSED("invalid", INVALID, NULL),
     AGENT(NULL, "serf_agent_handler_failures_total",
           "Event handlers that exited with a nonzero status.", failed_scripts),
     AGENT(NULL, "serf_agent_handler_events_dropped_total",

@@ -28,9 +28,22 @@ struct dns_metrics {
     uint64_t truncated, rate_limited;
 };
 
+/* Why the HTTP API has refused a request. Each kind stands for one or more of its error codes. */
+enum refusal_kind {
+    REFUSAL_TOO_LARGE,
+    REFUSAL_BUSY,
+    REFUSAL_TAGS,
+    REFUSAL_TIMEOUT,
+    REFUSAL_UNAVAILABLE,
+    REFUSAL_DENIED,
+    REFUSAL_INVALID,
+    REFUSAL_KINDS,
+};
+
 /* The counters that the agent keeps itself, as opposed to the core. Zero-initialize before use. */
 struct agent_metrics {
     uint64_t ipc_accepted, ipc_commands;
+    uint64_t api_refusals[REFUSAL_KINDS];
     uint64_t failed_scripts;
     uint64_t dropped_events;    /* user events that a handler's full queue has dropped */
     struct name_counts scripts; /* event handlers, by command */
