@@ -40,7 +40,8 @@ static void write_bytes(struct api_client *client, struct span bytes)
 
 bool api_client_is_writable(const struct api_client *client)
 {
-    return !client->broken && connection_unsent(client->connection) <= API_UNSENT_MAX;
+    return !client->broken && client->rest.size == 0 &&
+           connection_unsent(client->connection) <= API_UNSENT_MAX;
 }
 
 /* `type` is NULL if there is no body. `lines` are further header lines, each with its CRLF. */
@@ -111,6 +112,55 @@ void api_respond_json(struct api_client *client, const struct buffer *body)
         api_respond_error(client, API_ERROR_UNAVAILABLE, "out of memory");
     else
         write_json(client, 200, "", buffer_span(body));
+}
+
+static void write_rest(struct api_client *client)
+{
+    enum { PART_SIZE = 32 * 1024 };
+    while (client->rest.size > 0 && connection_unsent(client->connection) < PART_SIZE) {
+        write_bytes(client, shared_text_peek(&client->rest));
+        shared_text_consume(&client->rest);
+    }
+    if (client->rest.size == 0)
+        shared_text_fini(&client->rest);
+}
+
+static void write_shared(struct api_client *client, struct shared_text text)
+{
+    assert(client->rest.size == 0);
+    if (text.size > API_SEND_BUFFER_SIZE)
+        connection_set_kernel_limit(client->connection, API_SEND_BUFFER_SIZE);
+    client->rest = text;
+    write_rest(client);
+}
+
+void api_respond_shared(struct api_client *client, struct shared_text text)
+{
+    char line[HEADER_LINES_SIZE];
+    assert(!client->head_only); /* no route has that method */
+    if (text.failed) {
+        shared_text_fini(&text);
+        api_respond_error(client, API_ERROR_UNAVAILABLE, "out of memory");
+        return;
+    }
+    snprintf(line, sizeof line, "Content-Length: %zu\r\n", text.size);
+    write_head(client, 200, "application/json", line);
+    write_shared(client, text);
+}
+
+void api_write_shared_chunk(struct api_client *client, struct shared_text text)
+{
+    if (!client->http_1_0) {
+        char size[32];
+        BUFFER(end, sizeof "\r\n");
+        snprintf(size, sizeof size, "%zx\r\n", text.size);
+        write_bytes(client, span_text(size));
+        buffer_append_text(&end, "\r\n");
+        shared_text_take(&text, &end);
+    }
+    if (text.failed)
+        api_client_abort(client);
+    write_shared(client, text);
 }
 
 /* Without X-Accel-Buffering, nginx holds the records back. */
@@ -231,6 +281,8 @@ static void run_requests(struct api_client *client)
 /* A stream has no other way to notice that its client has gone than the end of the input. */
 static bool is_finished(const struct api_client *client)
 {
+    if (client->rest.size > 0)
+        return client->broken;
     if (client->broken ||
         (client->ended && (client->watcher || client->candidate || client->query)))
         return true;
@@ -303,6 +355,12 @@ static void on_failed(void *context, const char *reason)
 static void on_drained(void *context)
 {
     struct api_client *client = context;
+    if (client->rest.size > 0) {
+        write_rest(client);
+        if (client->rest.size > 0)
+            return;
+        api_client_resume(client);
+    }
     if (client->watcher) {
         api_watcher_catch_up(client->watcher);
     } else if (client->input.size > 0 || client->ended) {
@@ -350,6 +408,7 @@ void api_client_end(struct api_client *client)
     connection_close(client->connection, HTTP_TIMEOUT_NS);
     api_parser_reset(&client->parser);
     buffer_fini(&client->input);
+    shared_text_fini(&client->rest);
     free(client);
 }
 

@@ -16,10 +16,12 @@
 #include "json_writer.h"
 #include "number_map.h"
 #include "rpc_log_limiter.h"
+#include "shared_text.h"
 #include "siphash.h"
 
 enum {
-    API_UNSENT_MAX = 64 * 1024, /* above this, a client gets no further response or record */
+    API_UNSENT_MAX = 64 * 1024,       /* above this, a client gets no further response or record */
+    API_SEND_BUFFER_SIZE = 64 * 1024, /* socket buffers count toward a container's memory limit */
     API_ERROR_SIZE_MAX = 64 * 1024,
     API_ID_SIZE = sizeof "0123456789abcdef-18446744073709551615",
 };
@@ -54,6 +56,7 @@ struct api_client {
 
     uint64_t written, sent; /* total bytes queued; of those, the ones sent at `sent_at` */
     uint64_t sent_at;
+    struct shared_text rest; /* follows the queued bytes; nothing else is written until then */
 
     /* At most one of these is set, and later requests wait for it. */
     struct api_watcher *watcher;
@@ -81,6 +84,7 @@ struct api_server {
     /* Random, and part of every ID, so that the IDs of a previous instance are recognized. */
     uint64_t instance;
     struct siphash_key digest_key;
+    struct intern_pool pool; /* for shared_text.h and told_peers.h */
 
     struct api_watcher *watchers;
     uint32_t watcher_count;
@@ -129,6 +133,11 @@ bool api_client_is_writable(const struct api_client *client);
 void api_client_abort(struct api_client *client);
 /* Continues with the next request, after an asynchronous one has been answered. */
 void api_client_resume(struct api_client *client);
+
+/* Like api_respond_json and api_write_chunk, for a text that is queued only as fast as the client
+ * reads it. They take over the text. The client is not writable until all of it is queued. */
+void api_respond_shared(struct api_client *client, struct shared_text text);
+void api_write_shared_chunk(struct api_client *client, struct shared_text text);
 
 /* Sends a 204 response. */
 void api_respond_empty(struct api_client *client);

@@ -85,7 +85,7 @@ static void run_members(struct api_call *call)
 {
     const struct api_server_config *config = &call->client->server->config;
     SCOPED(peer_selection_fini) struct peer_selection selection = {0};
-    BUFFER(body, RPC_RESPONSE_SIZE_MAX);
+    BUFFER(piece, RPC_RESPONSE_SIZE_MAX);
     if (!select_peers(call, &selection))
         return;
     struct member_list list = {.kind = MEMBER_LIST_STATUS,
@@ -93,10 +93,13 @@ static void run_members(struct api_call *call)
                                .metrics = config->metrics,
                                .state = config->member_list(config->context),
                                .selects = selects_peer,
-                               .selection = &selection};
-    while (member_list_write_chunk(&list, &body))
-        continue;
-    api_respond_json(call->client, &body);
+                               .selection = &selection,
+                               .one_per_chunk = true};
+    struct shared_text body = {.pool = &call->client->server->pool};
+    while (member_list_write_chunk(&list, &piece))
+        shared_text_take(&body, &piece);
+    shared_text_take(&body, &piece);
+    api_respond_shared(call->client, body);
 }
 
 static bool find_owner(const struct serf *serf, const struct peer_selection *selection,

@@ -177,8 +177,10 @@ struct api_server *api_server_new(const struct api_server_config *config, struct
         buffer_append_text(error, "out of memory");
     else if (draw(&server->instance, sizeof server->instance, error) &&
              draw(&server->digest_key, sizeof server->digest_key, error) &&
-             start_jobs(server, error))
+             start_jobs(server, error)) {
+        intern_init(&server->pool, &server->digest_key);
         return server;
+    }
     api_server_free(server);
     return NULL;
 }
@@ -203,6 +205,7 @@ void api_server_free(struct api_server *server)
     rpc_log_limiter_fini(&server->refusal_log);
     number_map_fini(&server->queries);
     event_backlog_fini(&server->backlog);
+    intern_fini(&server->pool);
     text_list_fini(&server->local_names);
     free(server->auth_key);
     free(server);

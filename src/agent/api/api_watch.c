@@ -16,19 +16,12 @@
 #include "list.h"
 #include "member_lists.h"
 #include "peer_selection.h"
+#include "told_peers.h"
 
 #include <stdlib.h>
 
 enum {
     RECORD_SIZE_MAX = 1024 * 1024, /* a whole datagram, with every byte escaped and in base64 */
-    SEND_BUFFER_SIZE = 64 * 1024,  /* socket buffers count toward a container's memory limit */
-};
-
-/* A peer as the client knows it. */
-struct known_peer {
-    uint64_t digest; /* of its JSON */
-    size_t name_size;
-    uint8_t name[];
 };
 
 struct api_watcher {
@@ -37,7 +30,7 @@ struct api_watcher {
     struct api_arguments arguments; /* owned; `selection` borrows from them */
     struct peer_selection selection;
     struct change_cursor changes;
-    struct number_map peers; /* struct known_peer, by slot in the member table */
+    struct told_peers peers;
     enum member_list_state member_list;
     uint64_t position; /* the number of the next record in the backlog */
 };
@@ -196,11 +189,6 @@ static void send_backlog(struct api_watcher *watcher)
 
 /* --- peers --- */
 
-static struct span name_of(const struct known_peer *peer)
-{
-    return span_make(peer->name, peer->name_size);
-}
-
 /* Writes a selected member and remembers it. Returns false if the client knows it as it is. If
  * memory runs out, the writer's buffer fails. */
 static bool write_peer(struct api_watcher *watcher, struct json_writer *json, uint32_t slot,
@@ -210,21 +198,11 @@ static bool write_peer(struct api_watcher *watcher, struct json_writer *json, ui
     struct json_writer object = json_writer_make(&text, JSON_STYLE_COMPACT);
     member_write(&object, member);
     uint64_t digest = siphash(&watcher->client->server->digest_key, buffer_span(&text));
-    struct known_peer *peer = number_map_find(&watcher->peers, slot);
-    if (peer && peer->digest == digest)
+    struct told_peer peer;
+    if (told_peers_find(&watcher->peers, slot, &peer) && peer.digest == digest)
         return false;
-    if (!peer) {
-        peer = malloc(sizeof *peer + member->name.size);
-        if (!peer || !number_map_insert(&watcher->peers, slot, peer)) {
-            free(peer);
-            json->out->failed = true;
-            return true;
-        }
-        peer->name_size = member->name.size;
-        if (member->name.size > 0)
-            memcpy(peer->name, member->name.data, member->name.size);
-    }
-    peer->digest = digest;
+    if (!told_peers_set(&watcher->peers, slot, (struct told_peer){member->name, digest}))
+        json->out->failed = true;
     json_write_raw(json, buffer_span(&text));
     json->out->failed = json->out->failed || text.failed;
     return true;
@@ -254,10 +232,11 @@ static void send_change(struct api_watcher *watcher, uint32_t slot,
 {
     BUFFER(out, RECORD_SIZE_MAX);
     bool selected = peer_is_selected(&watcher->selection, member);
-    struct known_peer *peer = number_map_find(&watcher->peers, slot);
-    if (peer && !(selected && span_equal(name_of(peer), member->name))) {
-        send_member_down(watcher, name_of(peer));
-        free(number_map_remove(&watcher->peers, slot));
+    struct told_peer peer;
+    if (told_peers_find(&watcher->peers, slot, &peer) &&
+        !(selected && span_equal(peer.name, member->name))) {
+        send_member_down(watcher, peer.name);
+        told_peers_remove(&watcher->peers, slot);
     }
     if (!selected)
         return;
@@ -273,6 +252,7 @@ static void send_change(struct api_watcher *watcher, uint32_t slot,
 static void send_members(struct api_watcher *watcher)
 {
     struct api_server *server = watcher->client->server;
+    struct shared_text record = {.pool = &server->pool};
     BUFFER(out, RPC_RESPONSE_SIZE_MAX);
     struct member_view member;
     uint32_t slot;
@@ -282,11 +262,13 @@ static void send_members(struct api_watcher *watcher)
     json_key(&json, "members");
     json_begin_array(&json);
     while (serf_next_change(node_serf(server->config.node), &watcher->changes, &slot, &member))
-        if (peer_is_selected(&watcher->selection, &member))
-            write_peer(watcher, &json, slot, &member);
+        if (peer_is_selected(&watcher->selection, &member) &&
+            write_peer(watcher, &json, slot, &member))
+            shared_text_take(&record, &out);
     json_end_array(&json);
     api_end_record(&json);
-    send_buffer(watcher, &out);
+    shared_text_take(&record, &out);
+    api_write_shared_chunk(watcher->client, record);
 }
 
 static void send_member_list_state(struct api_watcher *watcher, enum member_list_state state)
@@ -353,7 +335,7 @@ static void discard(struct api_watcher *watcher)
 {
     peer_selection_fini(&watcher->selection);
     api_arguments_fini(&watcher->arguments);
-    number_map_free_values(&watcher->peers);
+    told_peers_fini(&watcher->peers);
     free(watcher);
 }
 
@@ -377,7 +359,7 @@ static void start(struct api_watcher *watcher, struct span last_event_id)
     client->watcher = watcher;
     LIST_ADD(server->watchers, watcher);
     server->watcher_count++;
-    connection_set_kernel_limit(client->connection, SEND_BUFFER_SIZE);
+    connection_set_kernel_limit(client->connection, API_SEND_BUFFER_SIZE);
     api_begin_event_stream(client);
     if (last_event_id.size == 0)
         send_reset(watcher, "start");
@@ -416,6 +398,7 @@ void api_run_watch(struct api_call *call)
         return;
     }
     watcher->client = client;
+    watcher->peers.pool = &client->server->pool;
     watcher->arguments = call->arguments;
     call->arguments = (struct api_arguments){0};
     if (check_event_names(&watcher->arguments, &error) &&

@@ -10,6 +10,8 @@ api_sources = files(
   'api_watch.c',
   'event_backlog.c',
   'query_plan.c',
+  'shared_text.c',
+  'told_peers.c',
 )
 api_includes = include_directories('.')
 api_library = static_library('api', api_sources, include_directories: api_includes,

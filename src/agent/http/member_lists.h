@@ -30,6 +30,7 @@ struct member_list {
     const void *selection;
     /* Unless it is NULL, only the members whose names it reads are listed. */
     struct msgpack_reader *names;
+    bool one_per_chunk; /* every member ends a chunk */
 
     /* The progress from one chunk to the next. It starts zeroed. */
     struct json_writer json;
