@@ -28,10 +28,14 @@ static bool is_claim(struct span value)
     return job_state_parse(value).role == JOB_ROLE_RUNNER;
 }
 
+uint64_t election_stop_time(struct span claim)
+{
+    return job_state_parse(claim).stop_seconds * NANOSECONDS_PER_S + ELECTION_MARGIN_NS;
+}
+
 static void wait_for_stop(struct election *election, struct span claim, uint64_t now)
 {
-    uint64_t seconds = job_state_parse(claim).stop_seconds;
-    uint64_t clear_at = now + seconds * NANOSECONDS_PER_S + ELECTION_MARGIN_NS;
+    uint64_t clear_at = now + election_stop_time(claim);
     if (clear_at > election->clear_at)
         election->clear_at = clear_at;
 }

@@ -120,6 +120,9 @@ bool election_awaits_successor(const struct election *election);
  * they may have been replaced. */
 size_t election_missed_majority(const struct election *election, size_t alive);
 
+/* Returns how long the runner with this claim can take to be gone, including the margin. */
+uint64_t election_stop_time(struct span claim);
+
 /* Returns a stop timeout as the tag has it. */
 static inline uint32_t election_stop_seconds(uint64_t stop_timeout)
 {

@@ -132,7 +132,7 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "force-leave -prune NAME`."},
     [FINDING_JOB_FAILING] = {.name = "job-failing", .fix =
         "Look for the reason in the output of `serf run` on that member. After the repair, "
-        "restart that command.",
+        "restart that command. If an application runs the job, see the agent's log instead.",
         .properties = FINDING_IS_FROM_TAGS, .subject_key = "job", .members_label = "affected"},
     [FINDING_PROXY_FAILING] = {.name = "proxy-failing", .fix =
         "Look for the reason with `journalctl -u 'serf-proxy*'` there.",

@@ -157,6 +157,8 @@ void api_server_stop_jobs(struct api_server *server, loop_callback *done, void *
         done(context);
         return;
     }
+    write_log(server, LOG_LEVEL_INFO,
+              "agent: Waiting until the jobs of HTTP clients have stopped and are handed over");
     server->jobs_stopped = done;
     server->jobs_stopped_context = context;
     schedule_step(server);

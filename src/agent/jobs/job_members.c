@@ -15,8 +15,7 @@ static bool has_stopped_long_ago(const struct member_view *member, struct span v
 {
     if (member->status != STATUS_FAILED && member->status != STATUS_LEFT)
         return false;
-    uint64_t seconds = job_state_parse(value).stop_seconds;
-    return member->age >= seconds * NANOSECONDS_PER_S + ELECTION_MARGIN_NS;
+    return member->age >= election_stop_time(value);
 }
 
 /* Returns false if memory runs out. */

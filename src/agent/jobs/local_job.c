@@ -48,6 +48,11 @@ static bool is_standing(const struct local_job *job, uint64_t now)
     return !job->jobs->is_shutting_down && (job->candidates || now < job->reserved_until);
 }
 
+static bool has_rivals(const struct local_job *job)
+{
+    return job->election.rivals > 0 || job->election.claims.count > 0;
+}
+
 /* --- orphans --- */
 
 /* An agent cannot tell whether it has had a previous instance, but its cluster can. If this member
@@ -125,18 +130,17 @@ static void warn_if_no_majority(struct local_job *job)
 /* --- the tag --- */
 
 /* A member keeps its claim for as long as it knows that a runner may still be stopping, here or
- * elsewhere, because a rival that has just arrived does not know that. With an orphan and no rival,
- * it claims at once, so that the delay passes in the meantime. */
+ * elsewhere, because a rival that has just arrived does not know that. With an orphan, it claims at
+ * once so that the delay passes in the meantime, unless that could hold up a rival. */
 static bool claims_for_stopping_runner(const struct local_job *job, uint64_t now)
 {
     const struct election *election = &job->election;
-    bool has_rivals = election->rivals > 0 || election->claims.count > 0;
     if (job->published.role != JOB_ROLE_RUNNER)
-        return may_have_orphan(job, now) && election->has_history && !has_rivals &&
+        return may_have_orphan(job, now) && election->has_history && !job->has_met_rival &&
                job->is_selected && is_standing(job, now);
     if (now < job->orphan_until || now < election->clear_at)
         return true;
-    return may_have_earlier_orphan(job, now) && (has_rivals || is_standing(job, now));
+    return may_have_earlier_orphan(job, now) && (has_rivals(job) || is_standing(job, now));
 }
 
 static bool has_just_released(const struct local_job *job, uint64_t now)
@@ -282,6 +286,7 @@ static void start_if_due(struct local_job *job, uint64_t now)
 
 void local_job_step(struct local_job *job, uint64_t now)
 {
+    job->has_met_rival |= has_rivals(job);
     rule_out_earlier_orphan(job);
     enum election_result result = hold_election(job, now);
     bool may_start = result == ELECTION_WON && job->published.role == JOB_ROLE_RUNNER &&

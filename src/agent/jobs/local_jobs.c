@@ -16,8 +16,8 @@
 #define STEP_INTERVAL_NS         (50 * NANOSECONDS_PER_MS)
 #define STEP_INTERVAL_PER_TAG_NS (NANOSECONDS_PER_MS / 100)
 
-/* After a gap this long between two steps, a runner may have given up on the agent. */
-#define STALL_NS (AGENT_SILENCE_NS - RUNNER_HEARTBEAT_NS)
+/* This long after its last heartbeat, a runner may give up on the agent before it gets another. */
+#define STALL_NS (AGENT_SILENCE_NS - 100 * NANOSECONDS_PER_MS)
 
 /* A job without candidates is kept this long, so that its failures outlast a worker's restart. */
 #define RETENTION_NS (2 * JOB_BACKOFF_MAX_NS)
@@ -110,10 +110,16 @@ static struct local_job *add_job(struct local_jobs *jobs, const char *key, const
 
 /* --- stalls --- */
 
+/* All runners get their heartbeat in the first step after each multiple of its interval. */
+static uint64_t last_heartbeat(const struct local_jobs *jobs)
+{
+    return jobs->stepped_at - jobs->stepped_at % RUNNER_HEARTBEAT_NS;
+}
+
 /* After a stall, the agent reads its sockets before the step is due, so a close may come first. */
 static void notice_stall(struct local_jobs *jobs, uint64_t now)
 {
-    if (jobs->stepped_at == 0 || now < jobs->stepped_at + STALL_NS)
+    if (jobs->stepped_at == 0 || now < last_heartbeat(jobs) + STALL_NS)
         return;
     jobs->stepped_at = now - RUNNER_HEARTBEAT_NS; /* the step is still due */
     jobs->is_stale = true;
@@ -272,7 +278,7 @@ uint64_t local_jobs_next_step(const struct local_jobs *jobs)
 {
     if (jobs->count == 0)
         return UINT64_MAX;
-    uint64_t heartbeat = (jobs->stepped_at / RUNNER_HEARTBEAT_NS + 1) * RUNNER_HEARTBEAT_NS;
+    uint64_t heartbeat = last_heartbeat(jobs) + RUNNER_HEARTBEAT_NS;
     uint64_t soon =
         jobs->stepped_at + STEP_INTERVAL_NS + jobs->observed_tags * STEP_INTERVAL_PER_TAG_NS;
     bool is_busy = jobs->wants_step || jobs->is_stale || jobs->is_shutting_down;
@@ -282,10 +288,9 @@ uint64_t local_jobs_next_step(const struct local_jobs *jobs)
 /* A new election has not seen the claims that vanished before it began. */
 static void prepare_job(struct local_job *job, uint64_t now)
 {
-    uint64_t last_loss = job->jobs->lost_claims.last_loss;
     local_job_follow_terms(job);
-    if (job->used_at == 0 && last_loss != 0)
-        job->election.clear_at = job_stopped_by(job, last_loss);
+    if (job->used_at == 0)
+        job->election.clear_at = lost_claims_clear_at(&job->jobs->lost_claims, span_text(job->tag));
     if (job->used_at == 0 || job->candidates)
         job->used_at = now;
 }

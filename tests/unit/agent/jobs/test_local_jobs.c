@@ -102,6 +102,31 @@ TEST(a_members_first_client_waits_for_a_claim_that_vanished_just_before_it_came)
     world_end();
 }
 
+TEST(a_claim_that_vanishes_delays_no_other_job)
+{
+    start_shards(1, "");
+    struct pod *bystander = pod_add(), *newcomer = pod_add();
+    pod_stop_workers(bystander, FOREVER);
+    pod_stop_workers(newcomer, SECONDS(22));
+    assert_true(text_map_set(&bystander->tags, span_text("job:other"), span_text("running:60")));
+    pod_set_maintenance(bystander, false); /* which publishes its tags */
+    world_run(SECONDS(20));
+    pod_kill_agent(bystander, 0);
+    assert_spread_over(2);
+    assert_in_range(world.longest_vacancy, SECONDS(1), SECONDS(3));
+    world_end();
+}
+
+TEST(a_standby_that_has_restarted_does_not_hold_up_a_runner_whose_workers_are_replaced)
+{
+    struct pod *pod = start(2, "stop_timeout=30s");
+    pod_kill_agent(&world.pods[1 - pod->host->number], 0);
+    world_run(SECONDS(2));
+    pod_stop_workers(pod, SECONDS(6));
+    assert_ptr_equal(runner_after(SECONDS(9)), pod);
+    world_end();
+}
+
 TEST(a_newcomer_waits_for_a_runner_whose_claim_vanished_before_it_joined)
 {
     start_shards(2, "stop_timeout=20s");
@@ -117,7 +142,7 @@ TEST(a_newcomer_waits_for_a_runner_whose_claim_vanished_before_it_joined)
 TEST(a_brief_stall_of_the_agent_does_not_interrupt_the_job)
 {
     struct pod *pod = start(3, "alive=2");
-    pod_hang_agent(pod, MILLISECONDS(1900));
+    pod_hang_agent(pod, MILLISECONDS(2300));
     assert_ptr_equal(runner_after(SECONDS(30)), pod);
     assert_int_equal(pod->starts, 1);
     world_end();
