@@ -13,6 +13,7 @@ struct buffered_intent {
     uint64_t ltime;
     uint64_t received; /* on the core's clock */
     bool leave;
+    bool is_listed; /* a peer has listed the leave, and the member has not appeared since */
     uint32_t next_free;
 };
 
@@ -96,6 +97,7 @@ bool intent_buffer_add(struct serf *serf, struct span name, uint64_t ltime, bool
         serf->intent_buffer.slots[slot].ltime = ltime;
         serf->intent_buffer.slots[slot].received = serf->core.now;
         serf->intent_buffer.slots[slot].leave = leave;
+        serf->intent_buffer.slots[slot].is_listed &= leave;
         is_new = true;
     }
     intern_release(serf->core.pool, atom);
@@ -121,8 +123,10 @@ bool intent_buffer_has_leave(const struct serf *serf, struct span name)
 void intent_buffer_renew_leave(struct serf *serf, struct span name)
 {
     struct buffered_intent *leave = find_leave(serf, name);
-    if (leave)
-        leave->received = serf->core.now;
+    if (!leave)
+        return;
+    leave->received = serf->core.now;
+    leave->is_listed = true;
 }
 
 void intent_buffer_apply(struct serf *serf, uint32_t member)
@@ -133,18 +137,28 @@ void intent_buffer_apply(struct serf *serf, uint32_t member)
     uint32_t slot = hash_index_find(&serf->intent_buffer.index, identity->name_hash, &name);
     if (slot == HASH_INDEX_NONE)
         return;
-    const struct buffered_intent *intent = &serf->intent_buffer.slots[slot];
+    struct buffered_intent *intent = &serf->intent_buffer.slots[slot];
+    intent->is_listed = false;
     member_at(&serf->core.table, member)->status_ltime = intent->ltime;
     if (intent->leave)
         member_set_status(&serf->core.table, member, STATUS_LEAVING);
+}
+
+/* Listed leaves may outstay other intents in only half of the buffer, so that they do not crowd out
+ * those of the members that are joining now. */
+static bool has_expired(const struct serf *serf, const struct buffered_intent *intent)
+{
+    uint64_t age = serf->core.now - intent->received;
+    bool is_kept = intent->is_listed && age <= serf->config.tombstone_timeout &&
+                   serf->intent_buffer.count <= BUFFERED_INTENTS_MAX / 2;
+    return age > serf->config.recent_intent_timeout && !is_kept;
 }
 
 void intent_buffer_expire(struct serf *serf)
 {
     for (uint32_t slot = 0; slot < serf->intent_buffer.used; slot++) {
         struct buffered_intent *intent = &serf->intent_buffer.slots[slot];
-        if (!intent->name ||
-            serf->core.now - intent->received <= serf->config.recent_intent_timeout)
+        if (!intent->name || !has_expired(serf, intent))
             continue;
         hash_index_remove(&serf->intent_buffer.index, intent->name->hash, slot);
         intern_release(serf->core.pool, intent->name);

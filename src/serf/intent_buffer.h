@@ -30,13 +30,14 @@ bool intent_buffer_add(struct serf *serf, struct span name, uint64_t ltime, bool
 /* Returns whether the buffered intent about a name is a leave. */
 bool intent_buffer_has_leave(const struct serf *serf, struct span name);
 
-/* Postpones the expiry of the buffered leave about a name, if there is one. */
+/* Notes that a peer's state lists the buffered leave about a name, if there is one. It is then kept
+ * for tombstone_timeout, because peers do not repeat an old leave (old_leaves.h). */
 void intent_buffer_renew_leave(struct serf *serf, struct span name);
 
 /* Applies the buffered intent, if any, to a member that has just become known. */
 void intent_buffer_apply(struct serf *serf, uint32_t member);
 
-/* Drops the intents that are older than recent_intent_timeout. */
+/* Drops the intents that have expired. */
 void intent_buffer_expire(struct serf *serf);
 
 #endif

@@ -68,6 +68,10 @@ uint64_t intents_status_ltime(const struct serf *serf, uint32_t member);
  * unknown and its buffered intent is a leave. */
 bool intents_say_left(void *context, struct span name);
 
+/* Returns whether the member in a slot, which may be free, belongs in a state's LeftMembers. One that
+ * has left without an intent may only be changing its address, so it is given time to reappear. */
+bool intents_lists_as_left(const struct serf *serf, uint32_t member);
+
 /* A member that is listed as leaving but is still up can be challenged, by sending it a fresh leave
  * intent about itself. A member that is staying refutes the intent, and one that really is leaving
  * does not. Without this, a member that never received the original intent would be listed as

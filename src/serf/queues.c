@@ -132,12 +132,20 @@ static bool add_message(void *context, const struct broadcast *item)
     return true;
 }
 
+/* HashiCorp Serf also counts the members that have left, although no gossip goes to them. */
+static uint32_t count_recipients(const struct serf *serf)
+{
+    const struct member_table *table = &serf->core.table;
+    bool has_left = member_at(table, serf->core.self)->status == STATUS_LEFT;
+    return table->serf_count - table->status_count[STATUS_LEFT] + has_left;
+}
+
 void queues_get_broadcasts(void *context, size_t limit, struct compound *compound)
 {
     struct serf *serf = context;
     struct broadcast_queue *queues[] = {&serf->queues.intents, &serf->queues.queries,
                                         &serf->queues.events};
-    uint32_t transmits = swim_transmit_limit(serf->swim, serf->core.table.serf_count);
+    uint32_t transmits = swim_transmit_limit(serf->swim, count_recipients(serf));
     struct packet_builder builder = {compound, &serf->metrics.messages_sent};
     for (int i = 0; i < 3; i++)
         limit -= broadcast_queue_fill(queues[i], USER_MESSAGE_OVERHEAD, limit, transmits,

@@ -53,6 +53,7 @@ enum serf_mechanism {
     SERF_MECHANISM_PARTITION_PROBE = 1 << 16, /* ping failed members while they are the majority */
     SERF_MECHANISM_SEED_PROBE = 1 << 17,      /* probe a missing seed node by its name */
     SERF_MECHANISM_DIRECT_LEAVE = 1 << 10,    /* send a leave intent to each member */
+    SERF_MECHANISM_LEAVE_HORIZON = 1 << 19,   /* omit old leaves from routine push/pulls */
 };
 
 /* Most fields have the meaning of the field with the same name in HashiCorp Serf's Config. */

@@ -70,6 +70,7 @@ static const struct msgpack_field serf_push_pull_fields[] = {
      true},
     {MSGPACK_NAME("Events"), FIELD_VALUE, offsetof(struct serf_push_pull, events), 4, false},
     {MSGPACK_NAME("Failed"), FIELD_VALUE, offsetof(struct serf_push_pull, failed), 6, true},
+    {MSGPACK_NAME("Horizon"), FIELD_U32, offsetof(struct serf_push_pull, horizon_s), 9, true},
     {MSGPACK_NAME("LTime"), FIELD_U64, offsetof(struct serf_push_pull, ltime), 0, false},
     {MSGPACK_NAME("LeftMembers"), FIELD_VALUE, offsetof(struct serf_push_pull, left_members), 2,
      false},

@@ -102,7 +102,8 @@ struct serf_push_pull {
     struct span failed;        /* cserf only: the failed members, sent during a join */
     struct span event_summary; /* cserf only: an encoded event_summary */
     uint64_t query_ltime;
-    uint64_t time; /* cserf only: the sender's wall clock, as Unix time in seconds */
+    uint64_t time;      /* cserf only: the sender's wall clock, as Unix time in seconds */
+    uint32_t horizon_s; /* cserf only: how far back the sender knows or lists the leaves */
 };
 
 struct event_slot_message {

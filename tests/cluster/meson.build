@@ -26,6 +26,7 @@ foreach name : [
     'test_moving',
     'test_own_death',
     'test_old_cluster',
+    'test_old_leaves',
     'test_partition_healing',
     'test_path_checks',
     'test_protection',

@@ -31,6 +31,7 @@ static const struct mechanism {
     {"address-conflict", .swim = SWIM_RULE_ADDRESS_CONFLICT},
     {"direct-leave", .swim = SWIM_RULE_DIRECT_LEAVE, .serf = SERF_MECHANISM_DIRECT_LEAVE},
     {"departure-check", .swim = SWIM_RULE_DEPARTURE_CHECK},
+    {"leave-horizon", .serf = SERF_MECHANISM_LEAVE_HORIZON},
     {"dead-filter", .swim = SWIM_RULE_DEAD_FILTER},
     {"leave-challenge", .serf = SERF_MECHANISM_LEAVE_CHALLENGE},
     {"identity-probe", .serf = SERF_MECHANISM_IDENTITY_PROBE},

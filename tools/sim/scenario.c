@@ -34,6 +34,7 @@ static const struct value scenario_values[] = {
     VALUE(scenario, event_window),
     VALUE(scenario, payload_size),
     VALUE(scenario, reconnect_timeout),
+    VALUE(scenario, tombstone_timeout),
     VALUE(scenario, crash_bound),
     VALUE(scenario, healing_bound),
     VALUE(scenario, return_deadline),
@@ -270,6 +271,8 @@ void scenario_setup(const struct scenario *scenario, struct simulation_config *c
             config->profiles[i].user_event_size_limit = USER_EVENT_SIZE_MAX;
         if (scenario->reconnect_timeout > 0)
             config->profiles[i].reconnect_timeout = scenario->reconnect_timeout;
+        if (scenario->tombstone_timeout > 0)
+            config->profiles[i].tombstone_timeout = scenario->tombstone_timeout;
         read_values(scenario->swim, swim_values, &config->profiles[i].swim);
         if (scenario->without && !mechanism_disable(&config->profiles[i], scenario->without)) {
             fprintf(stderr, "serf-sim: the core has no mechanism named %s\n", scenario->without);

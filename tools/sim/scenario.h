@@ -119,6 +119,7 @@ struct scenario {
     uint32_t payload_size;      /* as in struct simulation */
     uint32_t event_window;      /* overrides event_buffer, unless it is 0 */
     uint64_t reconnect_timeout; /* likewise */
+    uint64_t tombstone_timeout; /* likewise */
     struct link link;
     uint64_t crash_bound, healing_bound, settle_bound; /* 0 for the computed bound */
     uint64_t return_deadline;                          /* see listings.h; 0 for no limit */

@@ -208,6 +208,8 @@ class Reader:
             return {f"expect_{word}": self.want(word) and self.share() for word in ("median", "most")}
         if self.take("updates"):
             return {"update_deadline": self.want("within") and self.positive_duration()}
+        if self.take("traffic"):
+            return {"expect_traffic": self.want("below") and self.number(10**9 - 1)}
         if self.take("returns"):
             return {"return_deadline": self.want("within") and self.positive_duration()}
         if self.take("false"):
@@ -215,7 +217,8 @@ class Reader:
         if word := self.take("guarantee", "resets"):
             return {f"expect_{word}": True}
         self.take("no") or self.expected(
-            '"no failures", "events", "updates", "returns", "guarantee", "resets", "false failures", "answers" or "coordinates"')
+            '"no failures", "events", "updates", "returns", "guarantee", "resets", "false failures", "traffic", '
+            '"answers" or "coordinates"')
         word = self.take("failures", "suspicions", "resurrections", "leaving") or self.expected(
             '"failures", "suspicions", "resurrections" or "leaving"')
         return {f"expect_no_{word}": True}
@@ -253,7 +256,7 @@ class Reader:
         scenario = self.scenario
         durations = {"crash": ("bound", "crash_bound"), "healing": ("bound", "healing_bound"),
                      "settle": ("within", "settle_bound"), "names": ("lag", "names_lag"),
-                     "reconnect": ("timeout", "reconnect_timeout")}
+                     "reconnect": ("timeout", "reconnect_timeout"), "tombstone": ("timeout", "tombstone_timeout")}
         if self.take("members"):
             scenario["member_count"] = self.number(MEMBERS_MAX)
         elif self.take("past"):
@@ -381,4 +384,8 @@ def unmet_expectation(scenario: dict[str, Any], result: dict[str, Any]) -> str |
                                ("for 95 % of all pairs", result["coordinate_error_most"], scenario.get("expect_most"))):
         if limit and error * 1e6 > limit:
             return f"round trips are estimated with an error of {error * 100:g} % {what}; the scenario expects {limit / 1e4:g} %"
+    if limit := scenario.get("expect_traffic"):
+        sent = result["datagram_bytes"] + result["stream_bytes"]
+        if sent > limit * result["virtual_seconds"]:
+            return f"the members sent {sent / result['virtual_seconds']:.0f} bytes a second; the scenario expects less than {limit}"
     return None

@@ -98,6 +98,8 @@ static void start_contact(struct serf *serf, struct join *join, uint32_t index)
         fail_contact(serf, contact, span_text("too many streams are open"));
         return;
     }
+    if (join->purpose == JOIN_CHECK)
+        swim_mark_join_routine(serf->swim, stream);
     contact->state = CONTACT_RUNNING;
     join->running[join->running_count].stream = stream;
     join->running[join->running_count++].contact = index;

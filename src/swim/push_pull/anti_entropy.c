@@ -58,6 +58,7 @@ void anti_entropy_push_pull(struct swim *swim, uint32_t member, enum push_pull_r
         [PUSH_PULL_DIGEST_DIFFERS] = "its state digest differs from ours",
         [PUSH_PULL_SHORT_STATE] = "the state of the join left out large tags",
         [PUSH_PULL_LIST_DIFFERS] = "its list may differ from ours",
+        [PUSH_PULL_NEEDS_OMITTED] = "it has missed a leave",
     };
     assert(reason < sizeof reasons / sizeof *reasons);
     struct core *core = swim->core;
@@ -71,8 +72,26 @@ void anti_entropy_push_pull(struct swim *swim, uint32_t member, enum push_pull_r
     struct swim_stream *stream = stream_table_dial(swim, STREAM_KIND_ANTI_ENTROPY, &to,
                                                    member_at(&core->table, member)->identity,
                                                    core->now + swim->config.tcp_timeout);
-    if (stream)
-        stream->push_pull.may_be_brief = reason == PUSH_PULL_PERIODIC && may_be_brief(swim, member);
+    if (!stream || !may_be_brief(swim, member))
+        return;
+    stream->push_pull.may_be_brief = reason == PUSH_PULL_PERIODIC;
+    stream->push_pull.is_routine = reason == PUSH_PULL_PERIODIC || reason == PUSH_PULL_LIST_DIFFERS;
+}
+
+/* A join may have gone through a load balancer, so its peer is taken from the reply. HashiCorp Serf
+ * does not list itself first, and may have to wait for its own next push/pull. */
+void anti_entropy_follow_up(struct swim *swim, const struct swim_stream *stream,
+                            struct span user_state)
+{
+    if (!stream->push_pull.is_routine || !swim->hooks.needs_omitted ||
+        !swim->hooks.needs_omitted(swim->hooks.context, user_state))
+        return;
+    uint32_t peer = core_alive_member_at(swim->core, &stream->remote);
+    if (peer == MEMBER_NONE)
+        peer = stream_first_listed_member(swim, stream);
+    if (peer != MEMBER_NONE && peer != swim->core->self &&
+        member_is_live(member_at(&swim->core->table, peer)))
+        anti_entropy_push_pull(swim, peer, PUSH_PULL_NEEDS_OMITTED);
 }
 
 void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason)

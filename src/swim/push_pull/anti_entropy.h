@@ -20,6 +20,8 @@
 
 #include "swim.h"
 
+struct swim_stream;
+
 struct anti_entropy {
     struct timer periodic_timer;
     struct timer churn_timer; /* applies the rule */
@@ -30,6 +32,11 @@ struct anti_entropy {
 
 /* Implements swim_request_push_pull, with the given live member, or a random one for MEMBER_NONE. */
 void anti_entropy_push_pull(struct swim *swim, uint32_t member, enum push_pull_reason reason);
+
+/* Starts another push/pull with the peer if the stream's request was routine, and `user_state`, from
+ * the reply in its reader, shows that the peer needs what was omitted. */
+void anti_entropy_follow_up(struct swim *swim, const struct swim_stream *stream,
+                            struct span user_state);
 
 /* Starts the periodic push/pull. */
 void anti_entropy_start(struct swim *swim);

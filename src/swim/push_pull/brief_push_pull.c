@@ -63,6 +63,7 @@ static bool send_state(struct swim *swim, const struct swim_stream *stream,
 {
     const struct swim_state_request request = {.stream = stream->id,
                                                .is_brief = true,
+                                               .is_routine = stream->push_pull.is_routine,
                                                .is_reply = stream->kind == STREAM_KIND_INCOMING,
                                                .remote_state = remote_state};
     BUFFER(user_state, PUSH_PULL_STATE_MAX);
@@ -128,6 +129,7 @@ void brief_push_pull_on_reply(struct swim *swim, const struct swim_stream *strea
     bool agrees = read_if_equal(stream, stream->push_pull.sent_list_sum, &user_state);
     if (agrees) {
         merge(swim, stream, user_state);
+        anti_entropy_follow_up(swim, stream, user_state);
         listing_check_on_agreement(swim, &peer);
     }
     stream_table_close(swim, stream->id);

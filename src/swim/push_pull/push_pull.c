@@ -70,6 +70,7 @@ static bool send_state(struct swim *swim, struct swim_stream *stream, bool join,
                                                .join = join,
                                                .partial = stream->push_pull.partial,
                                                .is_short = stream->push_pull.was_short,
+                                               .is_routine = stream->push_pull.is_routine,
                                                .is_reply = stream->kind == STREAM_KIND_INCOMING,
                                                .remote_state = remote_state};
     BUFFER(message, OUTBOX_BYTES_MAX);
@@ -119,6 +120,13 @@ uint32_t swim_partial_push_pull(struct swim *swim, const struct endpoint *to)
     if (id != 0)
         stream_table_find(swim, id)->push_pull.partial = true;
     return id;
+}
+
+void swim_mark_join_routine(struct swim *swim, uint32_t id)
+{
+    struct swim_stream *stream = stream_table_find(swim, id);
+    assert(stream && stream->kind == STREAM_KIND_JOIN && stream->stage == STREAM_STAGE_CONNECTING);
+    stream->push_pull.is_routine = true;
 }
 
 bool swim_cancel_join(struct swim *swim, uint32_t id)

@@ -260,6 +260,7 @@ static void finish_merge(struct swim *swim, struct swim_stream *stream)
                            stream->push_pull.merge.is_incomplete ? "out of memory" : NULL);
     introduce_groups(swim, &stream->push_pull);
     anti_entropy_note_exchange(swim);
+    anti_entropy_follow_up(swim, stream, state);
     short_state_on_merged(swim, stream);
     if (stream->push_pull.was_short)
         short_state_follow_up(swim, stream);

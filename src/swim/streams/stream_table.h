@@ -43,6 +43,7 @@ struct tcp_ping {
 struct push_pull {
     uint64_t reply_timeout;
     bool partial;            /* see swim_partial_push_pull */
+    bool is_routine;         /* see struct swim_state_request */
     bool may_be_brief;       /* see brief_push_pull.h */
     uint64_t sent_list_sum;  /* not 0 if the request was brief */
     bool was_alone;          /* the state that we sent listed no other live member */
