@@ -88,6 +88,7 @@ void seed_join_in_background(struct node *node, struct agent_log *log,
     struct retry_join options = {.interval = (uint64_t)settings->retry_interval,
                                  .max_attempts = (uint32_t)attempts,
                                  .replay = replay,
+                                 .may_be_balanced = node_runs_in_pod(),
                                  .watch = settings->retry_watch};
     serf_retry_join(node_core(node), loop_now(), addresses, settings->retry_join.count, &options);
     free(addresses);

@@ -137,6 +137,7 @@ enum cserf_code cserf_member_retry_join(struct cserf_member *member, const char 
     struct retry_join options = {.interval = interval_ms * NANOSECONDS_PER_MS,
                                  .max_attempts = max_attempts,
                                  .replay = replay,
+                                 .may_be_balanced = node_runs_in_pod(),
                                  .watch = member->retry_watch};
     serf_retry_join(node_core(member->node), loop_now(), spans, count, &options);
     return end_submit(member, error);

@@ -390,6 +390,9 @@ struct retry_join {
     /* Keep checking the addresses for other members, even without a label or key that keeps foreign
      * nodes out. */
     bool watch;
+    /* A single address is likely to be a load balancer, such as a Kubernetes Service. Requests that
+     * hang there then do not hold back further ones, which may reach another member. */
+    bool may_be_balanced;
     /* The addresses are ones that serf_join has already reached. They are checked only after a
      * member has departed, and the seed nodes stay as they are. Of the other fields, only `watch`
      * applies. */

@@ -36,6 +36,7 @@ foreach name : [
     'test_rejoin',
     'test_replaced_seed',
     'test_restarts',
+    'test_slow_seed',
   ]
   test(name, executable(name, name + '.c', dependencies: core_fixtures),
     suite: 'cluster', timeout: 300)

@@ -77,7 +77,9 @@ void simulation_join(struct simulation *simulation, uint32_t member, const struc
     if (!machine->serf || machine->leaving)
         return;
     uint64_t now = machine_now(simulation, machine);
-    struct retry_join options = {.interval = retry_interval, .watch = mode == JOIN_MODE_WATCH};
+    struct retry_join options = {.interval = retry_interval,
+                                 .watch = mode == JOIN_MODE_WATCH,
+                                 .may_be_balanced = span_equal(addresses[0], span_text("serf"))};
     if (mode == JOIN_MODE_ONCE)
         serf_join(machine->serf, now, addresses, count, false);
     else

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A join command with a single address waits this many times tcp_timeout for the response. */
+/* A join with a single address may wait this many times tcp_timeout for the response. */
 enum { SINGLE_SEED_TIMEOUT_MULT = 6 };
 
 enum { USUAL_PORT = 7946 };
@@ -74,13 +74,42 @@ static bool has_alternatives(const struct join *join)
     return join->entry_count > 1 || join->contact_count > 1;
 }
 
+/* Returns whether this is an attempt whose connections to the contact are taken to reach one and the
+ * same agent. A name with several addresses lists the members themselves. */
+static bool retries_one_agent(const struct serf *serf, const struct join *join,
+                              const struct contact *contact)
+{
+    if (join->purpose != JOIN_ATTEMPT)
+        return false;
+    return !serf->retry_join.may_be_balanced || join->entries[contact->entry].lists_members;
+}
+
+/* Counts the requests that attempts have sent to an address, and that still await their replies. */
+static uint32_t count_unanswered(const struct serf *serf, const struct endpoint *address)
+{
+    uint32_t count = 0;
+    for (const struct join *join = serf->joins.first; join; join = join->next)
+        count += join->purpose == JOIN_ATTEMPT && join->running_count > 0 &&
+                 endpoint_equal(&join->contacts[join->running[0].contact].endpoint, address) &&
+                 swim_join_awaits_reply(serf->swim, join->running[0].stream);
+    return count;
+}
+
 /* A seed node that thousands of members join at once responds slowly, and a member that gave up and
  * retried would make it repeat the work. So a single address gets a long timeout. With several, one
- * that hangs must not hold up the others. */
-static uint64_t reply_timeout(const struct serf *serf, const struct join *join)
+ * that hangs must not hold up the others. Only one attempt at a time waits that long, so that the
+ * others still report the failure, and find an agent that has replaced a hung one. */
+static bool should_wait_long(const struct serf *serf, const struct join *join,
+                             const struct contact *contact)
 {
-    bool is_single_seed = join->purpose == JOIN_COMMAND && !has_alternatives(join);
-    return (is_single_seed ? SINGLE_SEED_TIMEOUT_MULT : 1) * serf->config.swim.tcp_timeout;
+    if (has_alternatives(join))
+        return false;
+    if (!retries_one_agent(serf, join, contact))
+        return join->purpose == JOIN_COMMAND;
+    for (const struct join *other = serf->joins.first; other; other = other->next)
+        if (other->purpose == JOIN_ATTEMPT && other->waits_long)
+            return false;
+    return true;
 }
 
 static void start_contact(struct serf *serf, struct join *join, uint32_t index)
@@ -88,8 +117,16 @@ static void start_contact(struct serf *serf, struct join *join, uint32_t index)
     assert(join->running_count < CONTACTS_AT_ONCE_MAX);
     assert(join->contacts[index].state == CONTACT_WAITING);
     struct contact *contact = &join->contacts[index];
-    uint32_t stream =
-        swim_join(serf->swim, &contact->endpoint, join->dial_timeout, reply_timeout(serf, join));
+    if (retries_one_agent(serf, join, contact) &&
+        count_unanswered(serf, &contact->endpoint) >= UNANSWERED_ATTEMPTS_MAX) {
+        join->spared_a_seed = true;
+        fail_contact(serf, contact, span_text("it has not answered the earlier attempts yet"));
+        return;
+    }
+    join->waits_long = should_wait_long(serf, join, contact);
+    uint64_t reply_timeout =
+        (join->waits_long ? SINGLE_SEED_TIMEOUT_MULT : 1) * serf->config.swim.tcp_timeout;
+    uint32_t stream = swim_join(serf->swim, &contact->endpoint, join->dial_timeout, reply_timeout);
     if (stream != 0 && !number_map_insert(&serf->joins.streams, stream, join)) {
         swim_cancel_join(serf->swim, stream);
         stream = 0;
@@ -266,6 +303,7 @@ static void request_resolution(struct serf *serf, struct join *join, uint32_t en
                                                  .resolve = {request, address->kind, address->name,
                                                              address->port}})) {
         join->entries[entry].request = request;
+        join->entries[entry].lists_members = address->kind == RESOLVE_PROVIDER;
         join->unresolved++;
         return;
     }
@@ -337,6 +375,7 @@ void join_resolved(struct serf *serf, uint32_t request, const struct endpoint *e
     assert(join->unresolved > 0);
     entry->request = 0;
     join->unresolved--;
+    entry->lists_members |= count > 1;
     if (count == 0 || !complete)
         fail_entry(serf, entry, error ? error : "no address");
     for (size_t i = 0; i < count && i < RESOLVED_ADDRESSES_MAX; i++)
@@ -381,6 +420,7 @@ void join_push_pull_done(struct serf *serf, const struct effect *effect)
         fail_contact(serf, contact, effect->join.error);
         contact->code = effect->join.code;
         join->refused |= effect->join.refused;
+        join->timed_out |= effect->join.refused && effect->join.silent;
         if (effect->join.refused && !effect->join.silent) {
             join->rejected = true;
             contact->rejected_at = serf->core.now;

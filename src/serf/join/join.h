@@ -17,6 +17,9 @@ struct serf;
 enum {
     JOINS_MAX = 1024,          /* in progress */
     CONTACTS_AT_ONCE_MAX = 16, /* push/pulls in progress for one join */
+    /* Requests of retry_join that may wait at one seed node. If the address is a load balancer after
+     * all, the third gets past two members that hang. */
+    UNANSWERED_ATTEMPTS_MAX = 3,
 };
 
 /* Only the first two broadcast a join intent when they succeed. */
@@ -31,9 +34,10 @@ enum join_purpose {
 /* One item of the address list. It may resolve to several contacts. */
 struct join_address_entry {
     struct join *join;
-    char *text;       /* owned; as it was given */
-    uint32_t request; /* the id of the pending EFFECT_RESOLVE, or 0 */
-    char *error;      /* owned; why it could not be resolved, or NULL */
+    char *text;         /* owned; as it was given */
+    uint32_t request;   /* the id of the pending EFFECT_RESOLVE, or 0 */
+    char *error;        /* owned; why it could not be resolved, or NULL */
+    bool lists_members; /* it resolves to members, and not to a load balancer */
 };
 
 enum contact_state {
@@ -62,6 +66,7 @@ struct join {
     join_callback *done;
     uint32_t command; /* the id of a JOIN_COMMAND */
     bool replay;      /* deliver user events from before the join */
+    bool waits_long;  /* its only contact has the long timeout for a reply */
     uint64_t dial_timeout;
     struct join_address_entry *entries; /* owned */
     uint32_t entry_count;
@@ -79,6 +84,8 @@ struct join {
     uint32_t skipped;     /* addresses not contacted because they belong to known members */
     bool refused;         /* a peer accepted the connection, but the push/pull failed */
     bool rejected;        /* the same, other than by a timeout without any response */
+    bool timed_out;       /* the same, by such a timeout */
+    bool spared_a_seed;   /* a contact failed untried, because of UNANSWERED_ATTEMPTS_MAX */
 };
 
 struct joins {

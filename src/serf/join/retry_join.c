@@ -203,6 +203,7 @@ static void begin_joining(struct serf *serf)
     assert(serf->retry_join.seeds.count > 0);
     serf->retry_join.phase = RETRY_JOIN_JOINING;
     serf->retry_join.failure[0] = '\0';
+    serf->retry_join.timed_out = false;
     serf->retry_join.backoff_steps = 0;
     serf->retry_join.fast_until = serf->core.now + fast_period;
     schedule(serf, 0);
@@ -395,6 +396,13 @@ static void attempt_ended(struct serf *serf, const struct join *join)
     assert(join->purpose == JOIN_ATTEMPT && join->peers <= join->reached);
     char delay[DURATION_TEXT_SIZE];
     struct retry_join_state *state = &serf->retry_join;
+    /* A slow seed node may still answer in time, so skipping it is no reason yet to report a failure
+     * or to give up. */
+    state->timed_out |= join->timed_out;
+    if (join->spared_a_seed && join->peers == 0 && !state->timed_out) {
+        state->failures += join->reached == 0;
+        return;
+    }
     bool only_self = join->peers == 0 && join->reached > 0 &&
                      join->reached == join->contact_count && !join_has_unresolved(join);
     record_failure(serf, join);
@@ -555,6 +563,7 @@ void retry_join_configure(struct serf *serf, const struct span *addresses, size_
     state->interval = options->interval > NANOSECONDS_PER_S ? options->interval : NANOSECONDS_PER_S;
     state->max_attempts = options->max_attempts;
     state->replay = options->replay;
+    state->may_be_balanced = options->may_be_balanced;
     state->watch = may_watch(serf, options);
     if (count > 0)
         copy_addresses(serf, &state->seeds, addresses, count);

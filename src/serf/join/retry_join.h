@@ -7,8 +7,9 @@
  * Joining. The seeds are contacted one at a time, in random order, until another member answers.
  * Three answers end an attempt, and members that an answer has listed are skipped. The first retry
  * comes within half a second, then the delay backs off to the retry interval, with half of it
- * random. Attempts overlap, so that one that hangs delays no other. Names are resolved again each
- * time.
+ * random. Attempts overlap, so that one that hangs delays no other, but they skip a seed node that
+ * already owes several replies, because more requests would only slow it down. Names are resolved
+ * again each time.
  *
  * Checking. One seed is contacted again, at least CHECKS_MIN times in five seconds, until several
  * push/pulls in a row have introduced no new member. Otherwise the groups {1,2} and {3,4,5} would
@@ -63,12 +64,13 @@ struct retry_join_state {
     /* Options; see struct retry_join. */
     uint64_t interval;
     uint32_t max_attempts;
-    bool replay, watch;
+    bool replay, watch, may_be_balanced;
 
     /* Joining. */
     uint64_t started;
     uint64_t fast_until; /* until then, delays and dial timeouts are short */
     bool reached_any; /* some member answered, if only this one: max_attempts no longer applies */
+    bool timed_out;   /* an attempt has waited in vain for a reply */
     uint32_t failures;
     char failure[512]; /* see serf_join_failure; empty if there is none */
     uint64_t failing_since;

@@ -129,6 +129,12 @@ void swim_mark_join_routine(struct swim *swim, uint32_t id)
     stream->push_pull.is_routine = true;
 }
 
+bool swim_join_awaits_reply(const struct swim *swim, uint32_t id)
+{
+    const struct swim_stream *stream = stream_table_find(swim, id);
+    return stream && stream->stage == STREAM_STAGE_READING;
+}
+
 bool swim_cancel_join(struct swim *swim, uint32_t id)
 {
     const struct swim_stream *stream = stream_table_find(swim, id);
