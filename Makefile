@@ -183,7 +183,7 @@ release-check: ## check versions and upgrade notes, then run the last release's 
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests released
 
-bench: ## benchmark against HashiCorp Serf, in 50 to 105 minutes: make bench ROW=packets QUICK=1
+bench: ## benchmark against HashiCorp Serf, in 70 to 125 minutes: make bench ROW=packets QUICK=1
 	@tools/install-packages build cluster bench
 	@tools/install-node-packages --optional
 	@tools/unpack-serf

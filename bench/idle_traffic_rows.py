@@ -9,7 +9,6 @@ import sys
 import time
 from typing import Any, Iterator
 
-import departed_members
 from clusters import ROOT, Cluster
 from failover_rows import FAILOVER
 from monthly_rows import bytes_of_each
@@ -41,8 +40,8 @@ def like_ethernet() -> Iterator[None]:
 
 
 def measure(bench: Any) -> tuple[list[float], str]:
-    """Returns the bytes per second of a member of cserf and of Serf with departed members, of both without, of cserf with
-    failover_time and of cserf with many sites, and the tags of the last. The clusters run side by side."""
+    """Returns the bytes per second of a member of cserf and of Serf, of cserf with failover_time and of cserf with many
+    sites, and the tags of the last. The clusters run side by side."""
     scale = bench.scale
     ours, reference = bench.programs
     clusters: list[Cluster] = []
@@ -55,10 +54,6 @@ def measure(bench: Any) -> tuple[list[float], str]:
             assert clusters[-1].settle(bench.cutoff(scale.settle_cutoff)), "the cluster did not converge"
             return clusters[-1]
 
-        with_departed = [start(ours), start(reference)]
-        for cluster in with_departed:
-            departed_members.add(cluster, scale.departed)
-        time.sleep(scale.idle_seconds)  # Gossip about them keeps the CPUs busy, which would disturb the other clusters.
         start(ours)
         start(reference)
         start(ours, FAILOVER)
@@ -66,8 +61,6 @@ def measure(bench: Any) -> tuple[list[float], str]:
         tags = clusters[-1].agents[0].members()[clusters[-1].agents[-1].name]["tags"]
         time.sleep(2 * scale.idle_seconds)
         totals = bytes_of_each(clusters, scale.traffic_seconds)
-        for cluster in with_departed:
-            departed_members.check(cluster, scale.departed)
     return ([total / scale.agents / scale.traffic_seconds for total in totals],
             "".join(f" {key} {value}" for key, value in tags.items()))
 
@@ -87,10 +80,9 @@ def simulate(members: int, tags: str | None) -> float:
 
 def idle_traffic_rows(bench: Any) -> Iterator[Row]:
     what, with_sites, agents = "bytes a second sent by an idle member", f"with {len(SITES)} sites each", bench.scale.agents
-    (departed, reference_departed, small, reference, failover, large), tags = measure(bench)
+    (small, reference, failover, large), tags = measure(bench)
     yield Row(f"{what}, {agents} agents", small, reference, "B", ratio=1)
     yield Row(f"{what}, {agents} agents with failover_time", failover, reference, "B")
-    yield Row(f"{what}, {agents} agents and {bench.scale.departed:,} that have left", departed, reference_departed, "B")
     yield Row(f"{what}, {agents} agents {with_sites}", large, None, "B", limit=LIMIT)
     for members in (agents, bench.scale.simulated_members):
         yield Row(f"{what}, {members} simulated", simulate(members, None), None, "B", limit=LIMIT)

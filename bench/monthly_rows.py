@@ -8,7 +8,7 @@ import json
 import os
 import subprocess
 import time
-from typing import Any, Iterator
+from typing import Any, Callable, Iterator
 
 from clusters import Cluster
 from row import Row
@@ -27,16 +27,21 @@ def nft(*words: str) -> str:
 
 
 def bytes_of_each(clusters: list[Cluster], seconds: float) -> list[int]:
-    """Returns the size of each cluster's packets in that time, with IP headers. One end of a TCP stream may be 127.0.0.1."""
+    """Returns the size of each cluster's packets in that time."""
+    return bytes_during([", ".join(agent.host for agent in cluster.agents) for cluster in clusters], lambda: time.sleep(seconds))
+
+
+def bytes_during(clusters: list[str], action: Callable[[], None]) -> list[int]:
+    """Takes each cluster's addresses in the syntax of nft, and returns the size of its packets, with IP headers. One end of a
+    TCP stream may be 127.0.0.1."""
     commands = [f"add table ip {TABLE}", f"add chain ip {TABLE} sent {{ type filter hook output priority 0; }}"]
-    for number, cluster in enumerate(clusters):
-        hosts = ", ".join(agent.host for agent in cluster.agents)
+    for number, hosts in enumerate(clusters):
         commands.append(f"add counter ip {TABLE} cluster{number}")
         commands += [f"add rule ip {TABLE} sent ip {end} {{ {hosts} }} counter name cluster{number} accept"
                      for end in ("daddr", "saddr")]
     nft("; ".join(commands))
     try:
-        time.sleep(seconds)
+        action()
         listed = json.loads(nft("--json", f"list counters table ip {TABLE}"))["nftables"]
     finally:
         nft(f"delete table ip {TABLE}")

@@ -15,6 +15,7 @@ from processes import (MEGABYTE, cpu_seconds, datagrams_lost, drop_from_page_cac
                        memory, seconds_until_answer)
 from row import Row, median_row
 import api_rows
+import churn_rows
 import deploy_rows
 import dns_rows
 import failover_rows
@@ -88,6 +89,7 @@ class Scale:
     render_machines: tuple = (20, 200)
     traffic_seconds: float = 360
     departed: int = 1_000
+    churn_seconds: float = 210  # Serf's push/pull interval with that many
     simulated_members: int = 500
     monthly_seconds: float = 180
     failover_machines: int = 12
@@ -112,7 +114,7 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               failover_rounds=1, failover_crashes=1, request_machines=3, request_faults=1,
               request_runs=2, drains=3, deploy_instances=(4,), deploys=1, monthly_seconds=5,
               render_machines=(20,),
-              form_ours_runs=2, traffic_seconds=5, departed=100, simulated_members=30)
+              form_ours_runs=2, traffic_seconds=5, departed=100, churn_seconds=5, simulated_members=30)
 
 
 def median_of_both(bench, runs, measure):
@@ -593,6 +595,7 @@ SCENARIOS = {
     "snapshot": snapshot_rows,
     "idle": idle_rows,
     "traffic": idle_traffic_rows.idle_traffic_rows,
+    "churn": churn_rows.churn_rows,
     "monthly": monthly_rows.monthly_rows,
     "form": form_rows,
     "starting": starting_rows,
