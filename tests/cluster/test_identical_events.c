@@ -63,12 +63,14 @@ TEST(copy_without_a_nonce_adds_no_event_whenever_it_arrives)
     hear_without_nonce(network, start(network, 2, NULL));
     network_run(network, SECONDS(120));
     assert_all_ran(network, 2);
-    /* The summaries agree, so no state carries events any more. */
+    /* The summaries agree, so no state carries events any more. Requests and replies differ only by
+     * the "Horizon", which is smaller than any event. */
+    enum { HORIZON_SIZE = 11 };
     const struct swim_metrics *metrics = serf_swim_metrics(host->serf);
     uint64_t size = metrics->local_state_bytes;
     for (int i = 0; i < 120; i++) {
         network_run(network, SECONDS(1));
-        assert_int_equal(metrics->local_state_bytes, size);
+        assert_in_range(metrics->local_state_bytes, size - HORIZON_SIZE, size + HORIZON_SIZE);
     }
     network_free(network);
 }

@@ -282,6 +282,7 @@ def test_coordinates_converge_on_the_true_round_trip_times(play):
      "run 33s\n", "1 of 6 deliveries of user events came"),
     (f"members 6\n{ALL}expect answers 100%\nat 30s partition 1..3 | 4..6\nat 30100ms query 1\nhealing bound 600s\n"
      "crash bound 600s\nrun 33s\n", " of 6 answers came"),
+    (f"members 6\n{ALL}expect traffic below 100\nrun 30s\n", "bytes a second; the scenario expects less than 100"),
 ])
 def test_an_unmet_expectation_is_a_violation(play, text, what):
     assert what in play(text, violation="expectation")["violation"]["what"]
@@ -296,6 +297,10 @@ def test_every_member_answers_a_query_once(play):
 def test_a_dead_member_that_is_forced_out_has_left_everywhere(play):
     result = play(f"members 10\n{ALL}at 20s crash 3\nat 60s force-leave 3\n")
     assert result["agreed"] and (result["failures"], result["leaves"]) == (9, 9)
+
+
+def test_members_that_miss_the_force_leave_of_an_old_failure_catch_up():
+    subprocess.run([SIMULATOR, "missed-force-leave"], check=True)
 
 
 def test_a_running_member_refutes_a_force_leave(play):

@@ -382,6 +382,7 @@ TEST(returning_member_overtakes_copies_of_its_leave_that_have_drifted)
 TEST(buffered_leave_lasts_as_long_as_peers_list_it)
 {
     struct serf_node *node = serf_node_with_peers(4);
+    node->serf->config.tombstone_timeout = SECONDS(60); /* or it would be kept for that long */
     for (int i = 0; i < 3; i++) {
         receive_listed_leave(node, "m5", 30);
         serf_node_run(node, SECONDS(200));
