@@ -39,8 +39,10 @@ def join_and_leave(cluster: Cluster, count: int) -> None:
               for first in range(0, count, LEAVES_PER_DATAGRAM)]
     for agent in cluster.agents:
         exchange(agent, request)
-    reader = cluster.reader
-    assert reader.wait(lambda _: reader.all_know(len(cluster.agents) + count), MERGE_SECONDS) is not None, "some have not joined"
+    # cserf probes members that are said to have left, so on a busy machine it may already list some as left.
+    reader, size = cluster.reader, len(cluster.agents)
+    waited = reader.wait(lambda _: all(len(reader.events(index)) == size + count for index in range(size)), MERGE_SECONDS)
+    assert waited is not None, f"some have not joined the {size} agents of {cluster.program.path}"
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         for datagram in leaves:
             for agent in cluster.agents:
