@@ -59,7 +59,8 @@ class Workload:
 
 
 def earlier_release() -> Any:
-    if subprocess.run([ROOT / "tools/build-released", "program", EARLIER_COMMIT], stdout=subprocess.DEVNULL, check=False).returncode:
+    built = subprocess.run([ROOT / "tools/build-released", "program", EARLIER_COMMIT], stdout=subprocess.DEVNULL, check=False)
+    if built.returncode != 0:
         raise Skipped(f"cserf {EARLIER} cannot be built from this clone's history")
     return Program("earlier", str(ROOT / f"build/agent-{EARLIER_COMMIT}/out/serf"))
 
@@ -94,7 +95,8 @@ def rates(workloads: list[Workload], seconds: float, has_churn: bool = False) ->
 
 def row(what: str, figures: list[float], **target: Any) -> Row:
     ours, reference, earlier = figures
-    return Row(f"bytes a second sent by a member, {what}", ours, reference, "B", note=f"cserf {EARLIER} sent {earlier:,.0f} B", **target)
+    return Row(f"bytes a second sent by a member, {what}", ours, reference, "B",
+               note=f"cserf {EARLIER} sent {earlier:,.0f} B", **target)
 
 
 def idle_rows(scale: Any, small: list[Workload], large: list[Workload]) -> Iterator[Row]:
@@ -108,7 +110,8 @@ def idle_rows(scale: Any, small: list[Workload], large: list[Workload]) -> Itera
         departed_members.check(workload.cluster, scale.departed)
     for size, part in ((SMALL, slice(len(small))), (scale.agents, slice(len(small), None))):
         yield row(f"{size} idle agents", before[part])
-        yield row(f"{size} idle agents and {scale.departed:,} that have left", after[part], limit=round(GROWTH_MAX * before[part][0]))
+        yield row(f"{size} idle agents and {scale.departed:,} that have left", after[part],
+                  limit=round(GROWTH_MAX * before[part][0]))
 
 
 def churn_rows(bench: Any) -> Iterator[Row]:

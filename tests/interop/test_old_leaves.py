@@ -27,8 +27,9 @@ pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]
 @contextlib.contextmanager
 def deaf(agent, protocols):
     table = f"inet deaf_{agent.host.replace('.', '_')}"
-    subprocess.run(["nft", f"add table {table}; add chain {table} input {{ type filter hook input priority 0; }}; add rule {table} "
-                    f"input ip daddr {agent.host} meta l4proto {{ {protocols} }} th dport {agent.port} drop"], check=True)
+    subprocess.run(["nft", f"add table {table}; add chain {table} input {{ type filter hook input priority 0; }}; "
+                    f"add rule {table} input ip daddr {agent.host} meta l4proto {{ {protocols} }} th dport {agent.port} drop"],
+                   check=True)
     try:
         yield
     finally:

@@ -385,7 +385,7 @@ def unmet_expectation(scenario: dict[str, Any], result: dict[str, Any]) -> str |
         if limit and error * 1e6 > limit:
             return f"round trips are estimated with an error of {error * 100:g} % {what}; the scenario expects {limit / 1e4:g} %"
     if limit := scenario.get("expect_traffic"):
-        sent = result["datagram_bytes"] + result["stream_bytes"]
-        if sent > limit * result["virtual_seconds"]:
-            return f"the members sent {sent / result['virtual_seconds']:.0f} bytes a second; the scenario expects less than {limit}"
+        rate = (result["datagram_bytes"] + result["stream_bytes"]) / max(result["virtual_seconds"], 1)
+        if rate >= limit:
+            return f"the members sent {rate:.0f} bytes a second; the scenario expects less than {limit}"
     return None
