@@ -64,7 +64,7 @@ class Cluster:
     background thread, and an async one on the event loop that registered it.
 
     After a fork, caches, peers and callbacks work in both processes, over separate connections.
-    Jobs stay with the parent.
+    Jobs stay with the parent, and so do callbacks if a plain callback or job has made the fork.
     """
 
     def __init__(self, agent: Agent | None) -> None:
@@ -211,7 +211,8 @@ class Cluster:
             return sent and all(cache._outbox.flush(deadline) for cache in list(self._caches.values()))
 
     def close(self) -> None:
-        """Stops the jobs and hands them over, flushes, and disconnects. A normal exit does this too."""
+        """Stops the jobs and hands them over, flushes, and disconnects. A normal exit does this too.
+        In async code, use aclose()."""
         began = time.monotonic()
         with lock:
             if self not in _open_clusters:
@@ -265,6 +266,7 @@ class Cluster:
             job._disown()
         for event_name, cache in self._caches.items():
             cache._outbox = Outbox(self._agent, event_name)
+            cache._drop(CLEAR)
         for peers in self._peers.values():
             peers._watch.start()
         self._watch.start()

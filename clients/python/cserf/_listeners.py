@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from ._threads import Callback, lock, log, spawn
+from ._threads import Callback, lock, log, on_client_thread, spawn
 
 QUEUED_CALLS_MAX = 16384
 RESET = object()  # the topic of resets
@@ -19,9 +19,14 @@ class Listeners:
     def __init__(self, on_cancel: Callable[[], None]) -> None:
         self._topics: dict[Callback, object] = {}
         self._on_cancel = on_cancel
+        self._calls: deque[tuple[Callback, object]] = deque()
 
     def start(self) -> None:
-        self._calls: deque[tuple[Callback, object]] = deque()
+        """A forked child calls this again, and continues with the calls that were queued."""
+        # A child of a callback or a job is a helper, not another worker. If it kept the callbacks,
+        # the next event would make it fork too.
+        if on_client_thread():
+            self._topics.clear()
         self._changed = threading.Condition(lock)
         self._closed = False
         spawn("callbacks", self._run)

@@ -26,6 +26,10 @@ def spawn(name: str, target: Callable[..., None], *args: object) -> threading.Th
     return thread
 
 
+def on_client_thread() -> bool:
+    return threading.current_thread().name.startswith("cserf ")
+
+
 class StopSignal(threading.Event):
     """An Event that a coroutine can wait for too: setting it cancels `future`."""
 

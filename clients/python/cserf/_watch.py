@@ -32,14 +32,14 @@ class Watch:
         self._agent = agent
         self._target = target
         self._handle = handle
+        self._last_event_id = ""
 
     def start(self) -> None:
-        """Starts without a position, as a forked child does too."""
+        """A forked child calls this again, and resumes at the position of the fork."""
         self.error: CserfError | None = None
         self.attempted = threading.Event()
         self._closed = False
         self._connection: Connection | None = None
-        self._last_event_id = ""
         self._state = "disconnected"
         self._silent_at = math.inf
         if isinstance(self._agent, Standalone):
