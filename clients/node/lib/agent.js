@@ -1,8 +1,8 @@
 // Requests to the agent's HTTP API.
 "use strict";
 
+const { once } = require("node:events");
 const http = require("node:http");
-const { text } = require("node:stream/consumers");
 const { BusyError, CserfError, TooLargeError, UnavailableError, toCserfError } = require("./errors.js");
 const { within } = require("./timers.js");
 
@@ -35,6 +35,14 @@ async function receive(timeoutMs, input) {
   const result = await within(timeoutMs, input);
   if (result === undefined) throw new UnavailableError(`the agent has not responded for ${timeoutMs} ms`, "disconnected");
   return result;
+}
+
+/** @param {http.IncomingMessage} response */
+async function readBody(response) {
+  let body = "";
+  response.setEncoding("utf8").on("data", (chunk) => (body += chunk));
+  await once(response, "end");
+  return body;
 }
 
 /** A response that consists of server-sent events. */
@@ -115,7 +123,7 @@ class Agent {
         "an event must also fit user_event_size_limit, 512 by default", "too-large");
     }
     const options = { method: "POST", path, headers: this.#headers, agent: this.#pool };
-    const lines = await this.#request(options, body, timeoutMs + SILENCE_TIMEOUT_MS, text);
+    const lines = await this.#request(options, body, timeoutMs + SILENCE_TIMEOUT_MS, readBody);
     return lines.split("\n").filter(Boolean).map((line) => JSON.parse(line));
   }
 
@@ -135,7 +143,7 @@ class Agent {
         request.on("response", resolve).on("error", reject).end(body);
       }));
       if (response.statusCode < 300) return await receive(timeoutMs, consume(response));
-      const refusal = JSON.parse(await receive(timeoutMs, text(response)));
+      const refusal = JSON.parse(await receive(timeoutMs, readBody(response)));
       throw new (ERRORS[response.statusCode] ?? CserfError)(refusal.error, refusal.code);
     } catch (error) {
       request.destroy();

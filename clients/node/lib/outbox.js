@@ -29,12 +29,14 @@ class Outbox {
   #agent;
   #logger;
   #eventName;
+  #path;
 
   /** @param {Agent | Standalone} agent @param {import("..").Logger} logger @param {string} eventName */
   constructor(agent, logger, eventName) {
     this.#agent = agent;
     this.#logger = logger;
     this.#eventName = eventName;
+    this.#path = url("event", eventName);
   }
 
   /** @param {string} key */
@@ -80,7 +82,7 @@ class Outbox {
   async #send(key) {
     // Another invalidation of this key during the request must get an event of its own.
     this.#keys.delete(key);
-    const error = await this.#agent.post(url("event", this.#eventName), Buffer.from(key)).then(() => {}, toCserfError);
+    const error = await this.#agent.post(this.#path, Buffer.from(key)).then(() => {}, toCserfError);
     if (!error) {
       this.#failures = 0;
     } else if (error instanceof TooLargeError) {
