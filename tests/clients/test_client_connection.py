@@ -1,0 +1,102 @@
+"""Finding the agent, and living without one."""
+
+import pytest
+
+from agents import OURS, TIMEOUT_S, next_host
+from client_apps import ClientError
+from previous import COMMIT, previous_release
+
+RELEASE_0_13 = "de4d365"
+
+
+def assert_everything_but_jobs_works(apps, app, member):
+    apps.warm("home", "about")
+    apps.write("home", through=app)
+    assert apps.stale_reads() == []
+    app("send", "invalidate:pages", ["about"])
+    app.wait("status", until=lambda status: "about" not in status["cached"])
+    app("subscribe", "news")
+    app("send", "news", ["hello"])
+    app.wait_note("news", "hello")
+    with pytest.raises(ClientError, match="TooLargeError.*512"):
+        app("send", "news", ["x" * 600])
+    app("answer", "greet")
+    assert app("ask", "greet", "hello", {"timeout": TIMEOUT_S}) == {member: f"hello from {member}"}
+    assert app("ask", "other", "", {"timeout": 0.1}) == {member: "timeout"}
+    assert app("peers", {}, ["key"])["owners"] == [member]
+
+
+@pytest.mark.parametrize("address", ["unix:{}/rpc.sock", "[::1]:7400", "localhost:7400"])
+def test_the_environment_names_the_agent_and_proxies_are_ignored(apps, language, cluster, tmp_path, address):
+    address, token, proxy = address.format(tmp_path), "pa$$ wörd€", f"http://{next_host()}:3128"
+    agent = cluster.agent(OURS, "web-1", f"-rpc-addr={address}", config={"rpc_auth": token})
+    app = apps.start(language, agent, SERF_RPC_ADDR=address, SERF_RPC_AUTH=token, http_proxy=proxy, HTTP_PROXY=proxy,
+                     NODE_USE_ENV_PROXY="1")
+    assert_everything_but_jobs_works(apps, app, "web-1")
+
+
+def test_a_wrong_token_and_a_malformed_address_are_explained(apps, language, cluster):
+    agent = cluster.agent(OURS, config={"rpc_auth": "secret"})
+    app = apps.start(language, agent, ready=False)
+    app.wait_log("the token does not match")
+    with pytest.raises(ClientError, match="unauthorized"):
+        app("send", "news", [""])
+    apps.start(language, agent, ready=False, SERF_RPC_ADDR=f"http://{agent.rpc_address}").wait_log("expected HOST:PORT")
+
+
+def test_an_application_serves_without_its_agent_and_is_not_standalone(apps, language, cluster):
+    agent = cluster.prepare(OURS, "web-1")
+    app = apps.start(language, agent, ready=False)
+    app.job()
+    assert app("get", ["home"]) == [0]
+    with pytest.raises(ClientError, match="UnavailableError unreachable.*SERF_RPC_ADDR"):
+        app("send", "news", [""])
+    app.wait_status(name=None, connected=False, active=False, cached=[], jobs={"scheduler": "unreachable"})
+    assert apps.history() == []
+    assert len(app.log().splitlines()) == 2, "the watch and the job each log once"
+    agent.start()
+    assert_everything_but_jobs_works(apps, app, "web-1")
+
+
+def test_an_agent_that_has_not_joined_is_not_trusted(apps, language, cluster):
+    seed = cluster.prepare(OURS, "seed")
+    app = apps.start(language, cluster.agent(OURS, "web-1", f"-retry-join={seed.address}", "-retry-interval=1s"), ready=False)
+    app.wait("peers", {}, ["key"], until=lambda peers: (peers["state"], peers["owns"]) == ("not-joined", []))
+    app("get", ["home"])
+    app.wait_status(connected=True, active=False, cached=[])
+    seed.start()
+    apps.warm("home")
+
+
+def test_standalone_mode_offers_everything_without_an_agent(apps, language):
+    app = apps.start(language, None, options={"standalone": True})
+    assert_everything_but_jobs_works(apps, app, "standalone")
+    app.job(behavior="run fails once")
+    app.wait("status", until=lambda _: apps.steps() == ["start", "stop", "start"])
+    app("close")
+    assert apps.steps() == ["start", "stop"] * 2
+
+
+def test_a_closed_client_refuses_work_and_lets_the_process_exit(apps, language, agent):
+    app = apps.start(language, agent)
+    app.job()
+    assert_everything_but_jobs_works(apps, app, "web-1")
+    app("close")
+    app("close")
+    assert app("get", ["about"]) == [0]
+    app.wait_status(connected=False, cached=[])
+    for command in ("send", "news", [""]), ("invalidate", ["home"]), ("subscribe", "news"), ("peers", {}):
+        with pytest.raises(ClientError, match="CserfError closed"):
+            app(*command)
+    app.process.stdin.close()
+    assert app.process.wait(TIMEOUT_S) == 0
+
+
+@pytest.mark.parametrize("commit", [COMMIT if COMMIT.startswith(RELEASE_0_13)
+                                    else pytest.param(RELEASE_0_13, marks=pytest.mark.slow)], ids=["0.13.0"])
+def test_an_older_agent_supports_everything_but_jobs(apps, language, cluster, commit):
+    app = apps.start(language, cluster.agent(previous_release(commit), "web-1"))
+    app.job()
+    app.wait_status(jobs={"scheduler": "agent-too-old"})
+    assert "0.14.0" in app.log()
+    assert_everything_but_jobs_works(apps, app, "web-1")

@@ -1,0 +1,57 @@
+"""Jobs with a real agent. The successor uses the other language."""
+
+import pytest
+
+from agents import TIMEOUT_S, wait_until
+from client_apps import OTHER
+
+
+def runner_and_successor(apps, language, agent, behavior, **options):
+    runner, successor = apps.start(language, agent), apps.start(OTHER[language], agent)
+    runner.job(behavior=behavior, **options)
+    apps.wait_runner()
+    successor.job(**options)
+    return runner, successor
+
+
+def test_closing_hands_the_job_over_and_is_no_failure(apps, language, agent):
+    runner, successor = runner_and_successor(apps, language, agent, "run")
+    runner.wait_status(jobs={"scheduler": True})
+    runner.begin("invalidate_close_and_die", [])
+    apps.wait_runner(among=[successor])
+    assert apps.steps() == ["start", "stop", "start"]
+    assert runner.log() == ""
+
+
+def test_an_exit_without_close_tells_the_work_to_stop(apps, agent):
+    runner, successor = runner_and_successor(apps, "python", agent, "start and stop")
+    runner.begin("exit")
+    assert runner.process.wait(TIMEOUT_S) == 0
+    apps.wait_runner(among=[successor])
+    assert apps.steps() == ["start", "stop", "start"]
+
+
+@pytest.mark.parametrize("step", ["start", "run"])
+def test_an_exception_is_reported_as_a_failure_and_the_job_restarts(apps, language, agent, step):
+    app = apps.start(language, agent)
+    app.job("nightly/größe 1", f"{step} fails once")
+    agent.wait_log(f"broken {step}")
+    wait_until(lambda: (apps.steps() == ["start", "stop", "start"], apps.steps()), "the job restarts")
+    assert f"broken {step}" in app.log()
+
+
+def test_a_stop_that_fails_is_repeated_before_the_handover(apps, language, agent):
+    runner, successor = runner_and_successor(apps, language, agent, "stop fails once", stop_timeout=4)
+    runner("close_job", "scheduler")
+    apps.wait_runner(among=[successor])
+    assert apps.steps() == ["start", "stop", "start"]
+    agent.wait_log("broken stop")
+
+
+def test_likely_mistakes_are_logged(apps, language, agent):
+    app = apps.start(language, agent)
+    app.job("invalid", tags={"zone": "("})
+    app.job("misspelled", service="wbe")
+    app.wait_status(jobs={"invalid": "invalid-parameter", "misspelled": False})
+    app.wait_log("is on standby")
+    assert "cannot run in this process" in app.log()

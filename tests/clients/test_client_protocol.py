@@ -1,0 +1,193 @@
+"""Orders of events that a real agent cannot be made to produce on demand. The test plays the agent."""
+
+import contextlib
+import json
+import queue
+import select
+import signal
+import socket
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+
+from agents import TIMEOUT_S, next_host, process_state, wait_until
+from client_apps import ClientError
+
+START, STOP = {"event": "start", "id": "run-1"}, {"event": "stop", "reason": "other-member"}
+MEMBERS = {"event": "members", "self": "web-1", "member_list": "usable", "members": []}
+
+
+class Request(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        self.body, self.done = self.rfile.read(int(self.headers["Content-Length"] or 0)).decode(), threading.Event()
+        self.route = self.path.partition("?")[0].split("/")[2]
+        self.beating = self.route in ("watch", "job")
+        if self.beating:
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+        if self.route == "watch":
+            self.send(MEMBERS)
+        if "none" not in self.path:  # The watch from before the driver's cache is about to be replaced.
+            self.server.requests[self.route].put(self)
+        with contextlib.suppress(OSError):
+            while not self.done.wait(0.5):
+                if self.beating:
+                    self.send_chunk(b": heartbeat\n\n")
+
+    do_GET = do_POST
+
+    def send_chunk(self, *chunks):
+        self.wfile.write(b"".join(b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in chunks))
+
+    def send(self, *records):
+        self.send_chunk(*(f"data: {json.dumps(record)}\n\n".encode() for record in records))
+
+    def respond(self, status=204, code=None):
+        body = json.dumps({"code": code, "error": code}) if code else ""
+        self.wfile.write(f"HTTP/1.1 {status} Status\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        self.done.set()
+        return self.body
+
+    def hang_up(self):
+        self.connection.shutdown(socket.SHUT_RDWR)
+        self.done.set()
+
+    def is_open(self):
+        return not select.select([self.connection], [], [], 0)[0]
+
+
+class ScriptedAgent(ThreadingHTTPServer):
+    def __init__(self):
+        super().__init__((next_host(), 7373), Request)
+        self.rpc_address = "%s:%d" % self.server_address
+        self.requests = {route: queue.Queue() for route in ("watch", "job", "job-failure", "event")}
+
+    def server_bind(self):
+        self.socket.bind(self.server_address)  # without the base class's reverse lookup
+
+    def handle_error(self, *_):
+        """Clients are killed at the end of each test."""
+
+    def next(self, route):
+        return self.requests[route].get(timeout=TIMEOUT_S)
+
+
+@pytest.fixture
+def agent(private_network):
+    with ScriptedAgent() as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.fixture
+def app(apps, language, agent):
+    return apps.start(language, agent)
+
+
+@pytest.mark.parametrize("ending", ["stop", "hang up"])
+def test_a_start_that_is_already_obsolete_starts_no_work(apps, app, agent, ending):
+    app.job()
+    job = agent.next("job")
+    app.process.send_signal(signal.SIGSTOP)
+    wait_until(lambda: process_state(app.process.pid) == "T", "the application is suspended")
+    job.send(START, *[STOP] * (ending == "stop"))
+    if ending == "hang up":
+        job.hang_up()
+    app.process.send_signal(signal.SIGCONT)
+    job = agent.next("job")
+    assert apps.steps() == []
+    job.send({"event": "from-the-future"}, START, {"event": "from-the-future"})
+    apps.wait_runner()
+
+
+@pytest.mark.parametrize("cause", ["stop", "silence", "close"])
+def test_the_connection_stays_open_until_the_work_has_stopped(apps, app, agent, cause):
+    app.job(behavior="stops at the gate", stop_timeout=0.3)
+    job = agent.next("job")
+    job.send(START)
+    apps.wait_runner()
+    if cause == "stop":
+        job.send(STOP)
+    elif cause == "silence":
+        job.beating = False
+    else:
+        app("close")
+    app.wait_log("has not stopped within")
+    assert job.is_open() and agent.requests["job"].empty()
+    job.beating = False
+    app("open_gate")
+    wait_until(lambda: not job.is_open(), "the job is handed over")
+    assert apps.steps() == ["start", "stop"]
+
+
+def test_a_function_that_returns_early_keeps_the_job(apps, app, agent):
+    app.job(behavior="returns")
+    job = agent.next("job")
+    job.send(START)
+    apps.wait_runner()
+    job.beating = False
+    app.wait_log("Stopping job")
+    agent.next("job")
+
+
+def test_an_event_is_repeated_after_a_refusal_but_never_when_it_may_have_been_sent(app, agent):
+    app.begin("send", "news", ["first"])
+    assert agent.next("event").respond(429, "busy") == "first"
+    assert agent.next("event").respond() == "first"
+    app.finish()
+    app.begin("send", "news", ["second"])
+    agent.next("event").hang_up()
+    with pytest.raises(ClientError, match="UnavailableError disconnected"):
+        app.finish()
+    assert agent.requests["event"].empty()
+
+
+def test_an_invalidation_is_repeated_until_one_sent_after_the_write_is_accepted(app, agent):
+    app("invalidate", ["home"])
+    agent.next("event").respond(429, "busy")
+    agent.next("event").hang_up()
+    in_flight = agent.next("event")
+    app("invalidate", ["home"])
+    assert [in_flight.respond(), agent.next("event").respond()] == ["home", "home"]
+
+
+def test_a_storm_of_resets_causes_no_storm_of_clears(apps, app, agent):
+    watch = agent.next("watch")
+    app("invalidate", ["home"])
+    agent.next("event").respond()
+    apps.warm("home")
+    watch.send({"event": "reset", "reason": "missed"}, {"event": "reset", "reason": "dropped"})
+    app.wait_note("reset", "dropped")
+    assert app("status")["cached"] == []
+    assert app("flush") and agent.requests["event"].empty()
+    watch.send({"event": "reset", "reason": "joined"})
+    first = agent.next("event")
+    watch.send(*[{"event": "reset", "reason": "restart"}] * 100, {"event": "reset", "reason": "last"})
+    app.wait_note("reset", "last")
+    assert [first.respond(), agent.next("event").respond()] == ["", ""]
+    assert app("flush") and agent.requests["event"].empty()
+
+
+def test_a_sender_clears_once_its_agent_is_no_longer_isolated(apps, app, agent):
+    watch = agent.next("watch")
+    apps.warm("about")
+    watch.send({"event": "member-list", "member_list": "isolated"})
+    app.wait_status(active=False, cached=[])
+    app("invalidate", ["home"])
+    assert agent.next("event").respond() == "home"
+    watch.send({"event": "member-list", "member_list": "usable"})
+    assert agent.next("event").respond() == ""
+
+
+def test_a_silent_watch_is_resumed_after_its_last_complete_record(apps, app, agent):
+    watch = agent.next("watch")
+    apps.warm("home", "€")
+    watch.beating = False
+    record = 'data: {"event":"user","name":"invalidate:pages","ltime":1,"payload":"€"}\nid: a-1\n\n'.encode()
+    watch.send_chunk(*(bytes([byte]) for byte in record), b'data: {"event":')
+    app.wait_status(cached=["home"])
+    assert agent.next("watch").headers["Last-Event-ID"] == "a-1"
+    assert app("status")["cached"] == []

@@ -1,0 +1,238 @@
+"""What only one language has: forks and asyncio in Python, and the event loop in Node.js."""
+
+from client_apps import run_script
+
+
+def test_a_forked_child_gets_its_own_connections_and_no_job(agent):
+    output, log = run_script("python", agent, """
+        import contextlib, os, queue, sys, threading, time, cserf
+
+        def sockets():
+            found = set()
+            for number in os.listdir("/proc/self/fd"):
+                with contextlib.suppress(OSError):
+                    if int(number) > 2:
+                        found.add(os.readlink(f"/proc/self/fd/{number}"))
+            return {name for name in found if name.startswith("socket:")}
+
+        def wait(condition):
+            while not condition():
+                time.sleep(0.01)
+
+        cluster, events, store = cserf.connect(), queue.Queue(), {}
+        job = cluster.job("scheduler", start=lambda: os.write(1, b"start\\n"), stop=lambda: os.write(1, b"stop\\n"),
+                          delay=0.1, stop_timeout=2)
+        pages, peers = cluster.cache("pages", store), cluster.peers()
+        cluster.subscribe("news", events.put)
+        wait(lambda: job.running)
+        cluster.send("opens a keep-alive connection")
+        pages.get("home", lambda: "parent")
+        inherited = sockets()
+        assert len(inherited) == 4
+        if os.fork() == 0:
+            assert not sockets() & inherited
+            assert not job.running
+            assert pages.get("home", lambda: "child") == "child"
+            cluster.send("news", "hello")
+            assert events.get().text == "hello"
+            wait(lambda: pages.active and peers.trusted)
+            pages.invalidate("home")
+            sys.exit()
+        assert os.wait()[1] == 0
+        assert events.get().text == "hello"
+        wait(lambda: not store)
+        assert job.running
+    """)
+    assert (output, log) == (["start", "stop"], "")
+
+
+def test_a_child_of_a_callback_does_not_run_that_callback(agent):
+    output, _ = run_script("python", agent, """
+        import os, queue, time, cserf
+
+        def handle(event):
+            os.write(1, event.payload + b"\\n")
+            if event.text == "second":
+                seen.put(event)
+            elif os.fork() == 0:
+                cluster.subscribe("news", seen.put)
+                cluster.send("news", "second")
+                seen.get()
+                os._exit(0)
+
+        cluster, seen = cserf.connect(), queue.SimpleQueue()
+        cluster.subscribe("news", handle)
+        cluster.send("news", "first")
+        while seen.empty():  # A queue with a waiting thread would be unusable in the child.
+            time.sleep(0.01)
+        os.wait()
+    """)
+    assert output == ["first", "second"]
+
+
+def test_a_fork_amid_busy_threads_does_not_deadlock(agent):
+    _, log = run_script("python", agent, """
+        import os, signal, threading, time, cserf
+
+        class Slow(dict):
+            def __setitem__(self, key, value):
+                time.sleep(0.002)
+
+        def work():
+            while not done.wait(0.001):
+                pages.get("home", str)
+                pages.invalidate("home")
+
+        cluster, done = cserf.connect(), threading.Event()
+        pages = cluster.cache("pages", Slow())
+        threading.Thread(target=work).start()
+        try:
+            for _ in range(20):
+                if os.fork() == 0:
+                    signal.alarm(60)
+                    pages.invalidate("about")
+                    os._exit(0 if cluster.flush() else 1)
+                assert os.wait()[1] == 0
+        finally:
+            done.set()
+    """)
+    assert log == ""
+
+
+def test_async_functions_run_on_the_applications_loop(agent):
+    output, log = run_script("python", agent, """
+        import asyncio, cserf
+
+        async def main():
+            loop, events = asyncio.get_running_loop(), asyncio.Queue()
+
+            async def on_loop(*_):
+                return str(asyncio.get_running_loop() is loop)
+
+            async def consume():
+                try:
+                    await cluster.asend("news", await on_loop())
+                    await asyncio.Future()
+                finally:
+                    await asyncio.sleep(0.1)
+                    await cluster.asend("news", "a job can send while it stops")
+                    print("stopped")
+
+            async def overtaken():
+                pages.invalidate("about")
+                return "stale"
+
+            async with cserf.connect() as cluster:
+                pages = cluster.cache("pages", {})
+                cluster.subscribe("news", events.put)
+                cluster.answer("loop", on_loop)
+                cluster.job("consumer", consume, delay=0.1, stop_timeout=3)
+                assert (await events.get()).text == "True"
+                assert (await cluster.aask("loop", timeout=60))[0].text == "True"
+                assert await pages.aget("home", on_loop) == await pages.aget("home", None) == "True"
+                assert [await pages.aget("about", overtaken), await pages.aget("about", on_loop)] == ["stale", "True"]
+                try:
+                    pages.get("other", on_loop)
+                except TypeError:
+                    print("refused")
+            print("closed")
+
+        asyncio.run(main())
+    """)
+    assert (output, log) == (["refused", "stopped", "closed"], "")
+
+
+def test_an_async_job_ends_with_its_loop_and_works_without_one():
+    output, log = run_script("python", None, """
+        import asyncio, threading, cserf
+
+        async def consume():
+            started.release()
+            try:
+                await asyncio.Future()
+            finally:
+                print("stopped")
+
+        async def main():
+            job = cluster.job("with a loop", consume)
+            await asyncio.to_thread(started.acquire)
+            return job
+
+        cluster, started = cserf.connect(standalone=True), threading.Semaphore(0)
+        asyncio.run(main()).close()
+        cluster.job("without a loop", consume)
+        started.acquire()
+    """)
+    assert (output, log) == (["stopped", "stopped"], "")
+
+
+def test_a_stuck_python_callback_delays_no_invalidation_and_ends_in_a_reset():
+    run_script("python", None, """
+        import queue, threading, cserf
+
+        cluster, gate, resets = cserf.connect(standalone=True), threading.Event(), queue.Queue()
+        pages = cluster.cache("pages", {})
+        pages.get("home", lambda: "old")
+        cluster.subscribe("news", lambda event: gate.wait())
+        cluster.on_reset(resets.put)
+        for _ in range(17000):
+            cluster.send("news")
+        cluster.send("invalidate:pages", "home")
+        assert pages.get("home", lambda: "new") == "new"
+        gate.set()
+        assert resets.get() == "slow-client"
+    """)
+
+
+def test_a_mapping_that_cannot_drop_a_key_is_bypassed(language):
+    output, log = run_script(language, None, {"python": """
+        import cserf
+
+        class Broken(dict):
+            def pop(self, *_):
+                raise RuntimeError("broken mapping")
+
+        pages = cserf.connect(standalone=True).cache("pages", Broken())
+        pages.get("home", lambda: "old")
+        pages.invalidate("home")
+        print(pages.get("home", lambda: "new"))
+    """, "node": """
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          const pages = cluster.cache("pages", Object.assign(new Map(), { delete() { throw new Error("broken mapping"); } }));
+          await pages.get("home", () => "old");
+          await pages.invalidate("home");
+          console.log(await pages.get("home", () => "new"));
+        });
+    """}[language])
+    assert output == ["new"] and "broken mapping" in log
+
+
+def test_a_blocked_event_loop_bypasses_the_cache_but_keeps_its_job_until_exit(agent):
+    output, log = run_script("node", agent, """
+        require("cserf").connect().then((cluster) => {
+          const pages = cluster.cache("pages", new Map());
+          cluster.job("consumer", async (signal) => {
+            signal.onabort = () => console.log("aborted");
+            await pages.get("home", () => "old");
+            Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5100);
+            console.log(await pages.get("home", () => "new"));
+            await cluster.ask("unanswered", "", { timeout: 200 });
+            console.log(pages.active);
+            process.exit();
+          }, { delay: 100, stopTimeout: 1000 });
+        });
+    """)
+    assert (output, log) == (["new", "true", "aborted"], "")
+
+
+def test_the_queue_of_node_events_is_bounded_and_flushed_by_close():
+    output, _ = run_script("node", None, """
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          let received = 0;
+          cluster.subscribe("news", () => received++);
+          for (let count = 0; count < 16385; count++) cluster.send("news").catch((error) => console.log(error.name));
+          await cluster.close();
+          console.log(received);
+        });
+    """)
+    assert output == ["BusyError", "16384"]
