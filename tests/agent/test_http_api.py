@@ -67,7 +67,7 @@ def exchange(agent, request):
 
 def test_the_agent_has_the_routes_and_parameters_of_the_description(api):
     """A later release may have more. tests/lint/test_documents.py checks that this one has not."""
-    listed = re.findall(r"([A-Z]+) (/v1/[a-z]+)", api.call("GET", "/v1/nothing").body["error"])
+    listed = re.findall(r"([A-Z]+) (/v1/[a-z-]+)", api.call("GET", "/v1/nothing").body["error"])
     described = {(method.upper(), re.sub(r"/\{.*", "", path)): (path, operation)
                  for path, operations in OPENAPI["paths"].items() for method, operation in operations.items()}
     assert described and set(described) <= set(listed)
