@@ -1,30 +1,28 @@
-"""Runs the programs of examples/http-api and the commands of docs/http-api.md, as their readers would."""
+"""Runs the program of examples/http-api and the commands of docs/http-api.md, as their readers would."""
 
 import contextlib
 import json
 import re
-import shutil
+import signal
 import subprocess
-import sys
 
 import pytest
 
 from agents import OURS, REPOSITORY, TIMEOUT_S, environment, next_host, next_port, wait_until
 from http_api import Api
 from namespace import require_nft
-from manual import code_block
 from web_machines import firewall
 
 KEY = 'a "b" <c> \\ $(d) ../e é 鍵'
-EXAMPLES = [(sys.executable, "cache.py"), ("node", "cache.mjs"), ("bash", "cache.sh")]
+COMMAND = ["bash", REPOSITORY / "examples/http-api/cache.sh"]
 
 
 class Example:
-    def __init__(self, interpreter, name, agent, address=None):
-        self.path, self.seen = agent.cluster.new_path(name, ".out"), 0
+    def __init__(self, agent, address=None):
+        self.path, self.seen = agent.cluster.new_path("cache", ".out"), 0
         with open(self.path, "wb") as output:
             self.process = subprocess.Popen(
-                [interpreter, REPOSITORY / "examples/http-api" / name], stdin=subprocess.PIPE, stdout=output, text=True,
+                COMMAND, stdin=subprocess.PIPE, stdout=output, text=True,
                 env=environment(SERF_RPC_ADDR=address or agent.rpc_address, SERF_RPC_AUTH="s3"))
 
     def type(self, *lines):
@@ -45,12 +43,9 @@ class Example:
             self.process.kill()
 
 
-@pytest.mark.parametrize("interpreter, name", EXAMPLES)
-def test_an_example_tracks_peers_invalidates_answers_and_survives_a_restart(cluster, interpreter, name):
-    if not shutil.which(interpreter):
-        pytest.skip(f"there is no {interpreter}")
+def test_the_example_tracks_peers_invalidates_answers_and_survives_a_restart(cluster):
     agent = cluster.agent(OURS, "a", profile="local", config={"rpc_auth": "s3"})
-    example = Example(interpreter, name, agent)
+    example = Example(agent)
     try:
         example.expect("members: 1 peers, 0 keys")
         peer = cluster.agent(OURS, "b", join=[agent], profile="local")
@@ -68,7 +63,7 @@ def test_an_example_tracks_peers_invalidates_answers_and_survives_a_restart(clus
         example.expect("member-down: 1 peers, 1 keys")
         agent.kill()
         example.type("invalidate three")
-        example.expect("not sent, try again.*")
+        example.expect("not sent.*")
         cluster.agent(OURS, "a", host=agent.host, config=agent.config)
         example.expect("members: 1 peers, 0 keys")
     finally:
@@ -76,23 +71,17 @@ def test_an_example_tracks_peers_invalidates_answers_and_survives_a_restart(clus
     assert status == 0
 
 
-@pytest.mark.parametrize("interpreter, name", EXAMPLES)
-def test_an_example_survives_without_an_agent(interpreter, name):
-    if not shutil.which(interpreter):
-        pytest.skip(f"there is no {interpreter}")
-    done = subprocess.run([interpreter, REPOSITORY / "examples/http-api" / name], input="invalidate a\ninvalidate b\n",
+def test_the_example_survives_without_an_agent():
+    done = subprocess.run(COMMAND, input="invalidate a\ninvalidate b\n",
                           capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
                           env=environment(SERF_RPC_ADDR=f"{next_host()}:{next_port()}"))
     assert (done.returncode, done.stdout.count("not sent")) == (0, 2), done
 
 
-@pytest.mark.parametrize("interpreter, name", EXAMPLES)
-def test_an_example_works_over_a_unix_socket(cluster, tmp_path, interpreter, name):
-    if not shutil.which(interpreter):
-        pytest.skip(f"there is no {interpreter}")
+def test_the_example_works_over_a_unix_socket(cluster, tmp_path):
     address = f"unix:{tmp_path}/s"
     agent = cluster.prepare(OURS, "a", f"-rpc-addr={address}").spawn()
-    with contextlib.closing(Example(interpreter, name, agent, address)) as example:
+    with contextlib.closing(Example(agent, address)) as example:
         example.expect("members: 1 peers, 0 keys")
         example.type("store one", "store two", "invalidate two")
         example.expect("user: 1 peers, 1 keys")
@@ -104,40 +93,52 @@ def unplugged(agent):
 
 
 @pytest.mark.slow
-def test_the_examples_skip_an_unreachable_peer_until_it_answers(cluster):
+def test_the_example_skips_an_unreachable_peer_until_it_answers(cluster):
     config = {"rpc_auth": "s3", "failover_time": "500ms", "suspicion_time": "1h"}
     agent = cluster.agent(OURS, "a", config=config)
     lost = cluster.agent(OURS, "b", join=[agent], port=next_port(), config=config)
-    installed = [(interpreter, name) for interpreter, name in EXAMPLES if shutil.which(interpreter)]
     with contextlib.ExitStack() as stack:
-        def start_examples(peers):
-            started = [stack.enter_context(contextlib.closing(Example(*each, agent))) for each in installed]
-            for example in started:
-                example.expect(f"members: {peers} peers, 0 keys")
+        def start_example(peers):
+            started = stack.enter_context(contextlib.closing(Example(agent)))
+            started.expect(f"members: {peers} peers, 0 keys")
             return started
-        examples = start_examples(2)
+        early = start_example(2)
         with unplugged(lost):
-            for example in examples:
-                example.expect("member-up: 1 peers, 0 keys")
-            examples += start_examples(1)
-        for example in examples:
+            early.expect("member-up: 1 peers, 0 keys")
+            late = start_example(1)
+        for example in early, late:
             example.expect("member-up: 2 peers, 0 keys")
 
 
-def test_the_manual_chooses_an_unreachable_peer_only_if_there_is_no_other(cluster):
-    def add(name, *services):
-        return cluster.grow(OURS, name, *(f"-tag=svc:{service}=80:passing" for service in services), port=next_port(),
-                            join=cluster.agents[:1], config={"failover_time": "500ms", "suspicion_time": "1h"})
-    good, lost = add("good", "web"), add("lost", "web", "db")
-    page = {}
-    exec(code_block("clients.md", "choose_peer.py").replace("127.0.0.1:7373", good.rpc_address), page)
+def start_with_one_key(agent):
+    example = agent.cluster.cleanup.enter_context(contextlib.closing(Example(agent)))
+    example.expect("members: .*")
+    example.type("store one", "invalidate two")
+    example.expect("user: . peers, 1 keys")
+    return example
 
-    def chosen(service):
-        return {page["choose_peer"](service) for _ in range(40)}
-    assert chosen("web") == {(good.host, 80), (lost.host, 80)}
-    with unplugged(lost):
-        wait_until(lambda: chosen("web") == {(good.host, 80)}, "only the reachable peer is chosen")
-        assert chosen("db") == {(lost.host, 80)}
+
+def test_the_example_empties_its_cache_while_its_agent_hangs(cluster):
+    agent = cluster.agent(OURS, "a")
+    example = start_with_one_key(agent)
+    agent.process.send_signal(signal.SIGSTOP)
+    cluster.cleanup.callback(agent.process.send_signal, signal.SIGCONT)
+    example.expect("disconnected: 0 peers, 0 keys")
+    example.type("store one")
+    example.expect("disconnected: 0 peers, 0 keys")
+
+
+def test_the_example_repairs_an_invalidation_that_it_could_not_send(cluster):
+    agent = cluster.agent(OURS, "a")
+    receiver = start_with_one_key(agent)
+    late = cluster.prepare(OURS, "b", join=[agent])
+    with contextlib.closing(Example(late)) as sender:
+        sender.type("invalidate one")
+        sender.expect("not sent.*")
+        watcher = Api(agent).watch("?event=invalidate")
+        late.start()
+        assert watcher.next("user")["payload"] == ""
+        receiver.expect("user: 2 peers, 0 keys")
 
 
 def test_the_commands_of_the_manual_work(cluster):

@@ -1,0 +1,24 @@
+"""shop.py for asyncio."""
+
+import asyncio
+
+import shop
+
+
+async def render(name):
+    return shop.render(name)
+
+
+async def save(name, text):
+    shop.save(name, text)
+
+
+async def consume_one():
+    shop.record("begin")
+    try:
+        await asyncio.sleep(0.2)
+    except asyncio.CancelledError:
+        await asyncio.sleep(0.2)  # Cleaning up needs the event loop too.
+        shop.record("end")
+        raise
+    shop.record("end")

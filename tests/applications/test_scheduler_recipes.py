@@ -1,0 +1,71 @@
+"""The manual's recipes for APScheduler and node-cron, and the README's five lines, with a task every second."""
+
+import sys
+import time
+
+import pytest
+
+from agents import TIMEOUT_S, timeout_after, wait_until
+from deployment import GUNICORN, replaced
+from manual import code_block
+from node_packages import link_node_packages
+from task_ledger import replica_of
+
+pytestmark = pytest.mark.unsanitized
+
+PAGE = "client-libraries.md"
+# Long enough for a successor to begin a task, if the job were handed over too early. The stop timeout is far longer.
+HOLD_S = 5
+STOP_TIMEOUT_S = 15
+WSGI_APPLICATION = "app = lambda environment, start_response: []\n"
+
+
+def apscheduler(deployment):
+    recipe = replaced(code_block(PAGE, "# scheduler.py"), 'minute="*/5"', 'second="*"')
+    recipe = replaced(recipe, "run_scheduler)", f"run_scheduler, stop_timeout={STOP_TIMEOUT_S})")
+    deployment.write("app.py", recipe + WSGI_APPLICATION)
+    return GUNICORN
+
+
+def node_cron(deployment):
+    link_node_packages(deployment.directory, "node-cron")
+    recipe = replaced(code_block(PAGE, "// scheduler.mjs"), "*/5 * * * *", "* * * * * *")
+    deployment.write("app.mjs", replaced(recipe, "\n});", f"\n}}, {{ stopTimeout: {STOP_TIMEOUT_S * 1000} }});"))
+    return "node", "app.mjs"
+
+
+@pytest.mark.parametrize("recipe", [apscheduler, node_cron])
+def test_a_scheduler_finishes_its_task_before_it_moves_and_can_move_back(deployment, recipe):
+    ledger = deployment.ledger
+
+    def during_a_task(action):
+        deployment.write("hold", "")
+        wait_until(lambda: ledger.entries()[-1][1] == "begin", "a task is running")
+        action()
+        time.sleep(HOLD_S)
+        (deployment.directory / "hold").unlink()
+    replicas = deployment.start(recipe(deployment))
+    first = deployment.replicas[replica_of(ledger.wait_runner(tasks=2, seconds=timeout_after(STOP_TIMEOUT_S)))]
+    second, = set(replicas) - {first}
+    during_a_task(lambda: first.agent.cli("maint", "-enable"))
+    ledger.wait_runner(other_than=[first.agent.name], tasks=2)
+    during_a_task(second.process.terminate)
+    ledger.wait_runner(other_than=[second.agent.name], tasks=2)
+    ledger.assert_no_overlap()
+    assert second.process.wait(TIMEOUT_S) == 0
+
+
+def test_the_lines_of_the_readme_run_one_scheduler(deployment):
+    deployment.write("app.py", f"""
+import signal, cserf, shop
+from apscheduler.schedulers.background import BackgroundScheduler
+render_home = str
+scheduler = BackgroundScheduler()
+scheduler.add_job(shop.consume_one, "cron", second="*")
+scheduler.start(paused=True)
+{code_block("../README.md", "cserf.connect()")}
+signal.pause()
+""")
+    deployment.start((sys.executable, "app.py"))
+    deployment.ledger.wait_runner()
+    deployment.ledger.assert_no_overlap()
