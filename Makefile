@@ -1,8 +1,8 @@
 # The entry point for everything. Meson does the build (meson.build) and tools/ does the rest, so each
 # target is a few short commands. `make help` prints the "##" comments under the "##@" headings.
 .DEFAULT_GOAL := build
-.PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart dist \
-    format lint test-packaging test-machines test-asan test-ci test-all release-check bench fuzz soak \
+.PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart clients \
+    dist format lint test-packaging test-machines test-asan test-ci test-all release-check bench fuzz soak \
     sim-search bed-search mutate proof screenshot coverage
 
 # On Debian and Ubuntu, the system's programs come first, because another Python in the PATH would lack the modules.
@@ -116,8 +116,12 @@ manifests: ## dist/serf.yaml for `kubectl apply -f`: make manifests IMAGE=regist
 chart: ## the packaged Helm charts, in dist/; also takes IMAGE=
 	@tools/build-manifests chart "$(or $(IMAGE),cserf)"
 
+clients: ## the Python client's wheel and the Node.js client's npm tarball, in dist/
+	@tools/install-packages clients
+	@PYTHON=$(PYTHON) tools/build-clients dist
+
 dist: ## everything that a release publishes, in dist/release: make dist IMAGE=registry.example/cserf
-	@tools/install-packages build cross image container package
+	@tools/install-packages build cross image container package clients
 	@command -v kubectl >/dev/null || tools/install-kubernetes-tools kubectl
 	@tools/build-dist "$(or $(IMAGE),cserf)"
 
@@ -134,7 +138,7 @@ lint: ## check formatting, the project's own rules and the documentation, and ru
 	@$(PYTHON) tools/run-tests lint
 
 test-packaging: ## test the static release, `make install`, the manifests, the charts and the project's tools
-	@tools/install-packages $(test_packages) install-test
+	@tools/install-packages $(test_packages) install-test clients
 	@tools/install-node-packages --optional
 	@tools/unpack-serf
 	@tools/install-kubernetes-tools --optional
@@ -150,14 +154,14 @@ test-asan: ## the unit tests and real agents under the address, undefined behavi
 	@$(PYTHON) tools/run-tests sanitizers
 
 test-ci: ## what CI adds to `make test`: lint, packaging, machines and a short list under sanitizers; needs root
-	@tools/install-packages $(test_packages) lint install-test package machine
+	@tools/install-packages $(test_packages) lint install-test clients package machine
 	@tools/install-node-packages
 	@tools/unpack-serf
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests ci
 
 test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; over four hours
-	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
+	@tools/install-packages $(test_packages) lint fuzz install-test clients slow-test package package-test image container cross image-test
 	@tools/install-node-packages
 	@tools/unpack-serf
 	@tools/unpack-haproxy
@@ -176,7 +180,7 @@ coverage: ## the lines of each module that `make test` executes, or some tests: 
 	@$(PYTHON) tools/measure-coverage $(ONLY)
 
 release-check: ## check versions and upgrade notes, then run the last release's tests on this build
-	@tools/install-packages $(test_packages) install-test package machine
+	@tools/install-packages $(test_packages) install-test clients package machine
 	@tools/install-node-packages --optional
 	@tools/unpack-serf
 	@tools/release-check

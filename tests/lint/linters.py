@@ -12,7 +12,7 @@ import pytest
 from testrunner import cpus
 
 ROOT = Path(__file__).resolve().parents[2]
-PLACES = ("bench/**/*", "examples/**/*", "src/**/*", "tests/**/*", "tools/**/*")
+PLACES = ("bench/**/*", "clients/**/*", "examples/**/*", "src/**/*", "tests/**/*", "tools/**/*")
 NOT_LINTED = {line for line in Path(__file__).with_name("not_linted.txt").read_text(encoding="utf-8").splitlines()
               if not line.startswith("#")}
 

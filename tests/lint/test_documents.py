@@ -49,7 +49,7 @@ def test_every_link_leads_to_a_file_and_a_heading(page):
 
 @pytest.mark.parametrize("page", PAGES)
 def test_every_file_of_the_source_that_is_named_exists(page):
-    places = "bench|docs|examples|include|kubernetes|src|tests|tools"
+    places = "bench|clients|docs|examples|include|kubernetes|src|tests|tools"
     named = re.findall(rf"`((?:{places})/[\w./-]+)`", without_code(read(page)))
     assert not [name for name in named if not (ROOT / name).exists()]
 

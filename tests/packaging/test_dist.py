@@ -44,7 +44,8 @@ def test_a_release_has_every_file_and_its_checksum():
     expected = {*(f"serf-linux-{architecture}" for architecture in EMULATORS), *CHARTS, "serf.yaml", ARCHIVE.name,
                 *(f"serf-linux-{architecture}.debug" for architecture in EMULATORS), "licenses.tar.gz", "SOURCES.txt",
                 *(f"cserf-linux-{architecture}.tar.gz" for architecture in EMULATORS),
-                *(f"{name}_{VERSION}_{machine}.deb" for name in PACKAGES)}
+                *(f"{name}_{VERSION}_{machine}.deb" for name in PACKAGES),
+                f"cserf-{VERSION}-py3-none-any.whl", f"cserf-{VERSION}.tgz"}
     assert set(os.listdir(RELEASE)) == {*expected, "SHA256SUMS"}
     assert set(output_of("sha256sum", "--check", "SHA256SUMS", cwd=RELEASE).splitlines()) == {f"{name}: OK" for name in expected}
 

@@ -76,6 +76,10 @@ def test_any_other_difference_is_rejected(check, reason, problem):
     ({"meson.build": "  version: '1.9.0',\n"}, "the last release is 1.9.0; raise it"),
     ({"CHANGELOG.md": "# Changelog\n\n## 1.9.0\n\n- An older change.\n"}, "CHANGELOG.md has no section for 1.10.0"),
     ({"Containerfile": "# cserf:1.9.0\n"}, "Containerfile has a different version"),
+    ({"clients/python/pyproject.toml": 'version = "1.9.0"\n'}, "pyproject.toml has a different version"),
+    ({"clients/node/package.json": '  "version": "1.9.0",\n'}, "package.json has a different version"),
+    ({"docs/page.md": "pip install cserf-1.9.0-py3-none-any.whl\n"}, "page.md has a different version"),
+    ({"docs/page.md": "npm install cserf-1.9.0.tgz\n"}, "page.md has a different version"),
     ({"src/agent/config/keys.c": '    KEY("new", 1),\n'}, "does not say that 1.9.0 rejects new"),
     ({"include/cserf/member.h": "int cserf_new(void);\n"}, "symbols is missing cserf_new")])
 def test_an_unfinished_release_is_reported(check, files, problem):
