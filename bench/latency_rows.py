@@ -66,8 +66,8 @@ def query_round_trip(bus: Bus) -> None:
 
 
 @contextlib.contextmanager
-def cserf_bus(bench: Any, count: int, **settings: int) -> Iterator[Bus]:
-    """The agents log no line per event, as NATS does not."""
+def quiet_agents(bench: Any, count: int, **settings: int) -> Iterator[list[Agent]]:
+    """Yields a converged cluster. Its agents log no line per event, as NATS does not."""
     with contextlib.ExitStack() as stack:
         members: list[Agent] = []
         for number in range(count):
@@ -78,6 +78,12 @@ def cserf_bus(bench: Any, count: int, **settings: int) -> Iterator[Bus]:
         wait_until(lambda: all(len(member.members()) == count for member in members),
                    "the cluster converges")
         time.sleep(DRAIN_SECONDS)
+        yield members
+
+
+@contextlib.contextmanager
+def cserf_bus(bench: Any, count: int, **settings: int) -> Iterator[Bus]:
+    with quiet_agents(bench, count, **settings) as members, contextlib.ExitStack() as stack:
         yield Bus([stack.enter_context(connect(member)) for member in members],
                   [stack.enter_context(watch(member)) for member in members],
                   lambda body: post(b"event/e", body), query_round_trip)

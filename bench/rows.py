@@ -16,6 +16,7 @@ from processes import (MEGABYTE, cpu_seconds, datagrams_lost, drop_from_page_cac
 from row import Row, median_row
 import api_rows
 import churn_rows
+import client_rows
 import deploy_rows
 import dns_rows
 import failover_rows
@@ -605,6 +606,7 @@ SCENARIOS = {
     "api": api_rows.api_rows,
     "jobs": job_rows.job_rows,
     "latency": latency_rows.latency_rows,
+    "clients": client_rows.client_rows,
     "health": health_rows.health_rows,
     "sites": site_rows.site_rows,
     "render": render_rows.render_rows,
