@@ -33,14 +33,17 @@ spec:
           readinessProbe:
             httpGet: {path: /ready, port: http}
             periodSeconds: 2
+          lifecycle:
+            preStop: # Requests keep arriving until the Service has dropped this pod.
+              exec: {command: [sleep, "2"]}
           securityContext:
             runAsNonRoot: true
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}
             seccompProfile: {type: RuntimeDefault}
           resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {cpu: 250m, memory: 128Mi}
+            requests: {cpu: 10m, memory: 96Mi}
+            limits: {cpu: 250m, memory: 256Mi}
 ---
 apiVersion: v1
 kind: Service

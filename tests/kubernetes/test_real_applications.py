@@ -2,9 +2,11 @@
 
 The nodes get the images only from the archives in dist/, as in a user's cluster."""
 
+import contextlib
 import itertools
 import json
 import re
+import shutil
 import subprocess
 import threading
 import time
@@ -12,21 +14,24 @@ import urllib.request
 
 import pytest
 
-from agents import REPOSITORY, wait_until
+from agents import REPOSITORY, timeout_after, wait_until
 from containers import version
 from key_life import new_key
 from manifests import parse, pod_of
+from manual import code_block
 from real import cluster
 from real.findings import PodFindings
 from real.namespace import POLICY, Namespace
 from real.reader import Reader
 from sidecar import SELECTED, example, running_chart, write_application, write_kustomization
+from task_ledger import TaskLedger, replica_of
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
 IMAGE = f"cserf:{version()}"
 ARCHIVE = REPOSITORY / f"dist/cserf-image-{version()}.tar"
 WEBAPP_ARCHIVE = REPOSITORY / "dist/cserf-webapp.tar"
+WORKERS = 3  # in each pod of that image
 
 
 @pytest.fixture(scope="module")
@@ -42,6 +47,8 @@ def kubernetes(tmp_path_factory, private_network):
 
 @pytest.fixture
 def no_false_alarms(kubernetes, namespace):
+    """The checker sees all namespaces, and a pod of an earlier test may rightly report what that test did to it."""
+    wait_until(lambda: not namespace.get("pods", "--all-namespaces")["items"], "earlier pods are gone", timeout_after(30))
     with PodFindings(kubernetes):
         yield
 
@@ -188,7 +195,7 @@ def check_invalidations(namespace, pods, pages):
     for pod in pods:
         def seen(pod=pod):
             found = re.findall(r"invalidated: (\S+)", namespace.must("logs", pod, "--container=webapp"))
-            return found == pages, found
+            return found == pages * WORKERS, found
         wait_until(seen, f"{pod} has invalidated exactly {pages}")
 
 
@@ -212,7 +219,7 @@ def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, t
     shop_pods, blog_pods = (wait_own_cluster(namespace, name) for name in ("shop", "blog"))
 
     def invalidate(pods, page):
-        namespace.must("exec", next(iter(pods)), "--container=serf", "--", "serf", "event", "invalidate", page)
+        namespace.must("exec", next(iter(pods)), "--container=serf", "--", "serf", "event", "invalidate:pages", page)
     invalidate(blog_pods, "article")
     namespace.must("create", "job", "shop-refresh", "--from=cronjob/refresh")
     namespace.must("wait", "--for=condition=complete", "job/shop-refresh", "--timeout=150s")
@@ -263,17 +270,17 @@ def test_the_tutorial_runs_as_written(kubernetes, namespace, tmp_path, record_pr
     finally:
         for node in kubernetes.nodes:
             kubernetes.set_connected(node, True)
-    owner = reader.run("echo $OWNER")
-    first, cached, fresh = outputs["request $B /page/home"]
-    assert first == cached != fresh
-    assert outputs["kubectl logs $B -c webapp"][0].count("invalidated: home") == 2
-    assert [outputs[f"request ${pod} /report"][0].split()[0] for pod in "AB"] == [owner, owner]
+    runner = reader.run("echo $RUNNER")
+    before, after = (set(text.splitlines()) for command in outputs if "/page/home" in command for text in outputs[command])
+    assert 0 < len(before) <= WORKERS and 0 < len(after) <= WORKERS and not before & after
+    assert outputs["kubectl logs $B -c webapp"][0].count("invalidated: home") == 2 * WORKERS
+    report, failure, takeover, _, replacement = (command for command in outputs if command.startswith("until "))
+    assert [outputs[command][0].split()[0] for command in (report, "request $B /report")] == [runner, runner]
     assert " Ready " in outputs["kubectl get node $NODE"][0]
-    assert re.match(rf"(?!{owner})webapp-\S+ ran the report", outputs["sleep 3; request $OTHER /report"][0])
-    failure, _, replacement = (command for command in outputs if command.startswith("until "))
+    assert re.match(rf"(?!{runner})webapp-.* ran the report", outputs[takeover][0])
     record_property("seconds until the pod had failed:", round(reader.seconds[failure], 1))
     record_property("seconds until a single replica's job ran again:", round(reader.seconds[replacement], 1))
-    assert re.match(r"webapp-\S+ ran the report", outputs[replacement][0])
+    assert re.match(r"webapp-.* ran the report", outputs[replacement][0])
 
 
 class Invalidator(threading.Thread):
@@ -309,10 +316,12 @@ def test_a_rolling_update_loses_no_invalidation_without_a_reset(kubernetes, name
                                                     "--container=webapp"], stdout=log, env=kubernetes.environment)
         return pods
 
-    def runs_of(name):
-        """Returns the pages that a pod has invalidated, as one set per reset."""
-        parts = (tmp_path / name).read_text("utf-8").split("reset:")
-        return [set(map(int, re.findall(r"invalidated: (\d+)", part))) for part in parts]
+    def last_runs_of(name):
+        """Returns the pages that each worker of a pod has invalidated since it last cleared its cache."""
+        runs = {}
+        for worker, page in re.findall(r"worker (\d+) (?:reset:|invalidated: (\d*))", (tmp_path / name).read_text("utf-8")):
+            runs[worker] = {*runs.get(worker, ()), int(page)} if page else set()
+        return list(runs.values())
     old = observe()
     sender = Invalidator(lambda: ready[next(turns) % len(ready)])
     sender.start()
@@ -324,7 +333,8 @@ def test_a_rolling_update_loses_no_invalidation_without_a_reset(kubernetes, name
         sender.stopping.set()
         sender.join()
         for name in observe():
-            wait_until(lambda name=name: sender.count - 1 in runs_of(name)[-1], f"{name} has the last invalidation")
+            wait_until(lambda name=name: sum(sender.count - 1 in run for run in last_runs_of(name)) == WORKERS,
+                       f"every worker of {name} has the last invalidation")
     finally:
         sender.stopping.set()
         for process in followers.values():
@@ -333,8 +343,82 @@ def test_a_rolling_update_loses_no_invalidation_without_a_reset(kubernetes, name
     record_property("invalidations sent:", sender.count)
     assert len(followers) == 6
     for name in followers:
-        last = runs_of(name)[-1]
-        assert last and last == set(range(min(last), max(last) + 1)), name
+        assert len(last_runs_of(name)) == WORKERS, name
+        for last in last_runs_of(name):
+            assert last and last == set(range(min(last), max(last) + 1)), name
+
+
+# --- a job in an application with several workers ---
+
+
+def deploy_consumer(namespace, directory, alive):
+    """Deploys the Flask application of docs/client-libraries.md in the tutorial's pods. Returns its ledger, which is on
+    the file system that all nodes share."""
+    shared = shutil.copytree(REPOSITORY / "tests/applications/programs", directory / "shared")
+    source = code_block("client-libraries.md", "# gunicorn").replace(", consume)", f", consume, alive={alive})")
+    (shared / "app.py").write_text(source + 'app.get("/ready")(lambda: "ready")\n', "utf-8")
+    subprocess.run(["chmod", "-R", "a+rX", shared], check=True)
+    ledger = TaskLedger(shared)
+    item = parse((REPOSITORY / "examples/webapp/deployment.yaml").read_text("utf-8"))[0]
+    pod = pod_of(item)["spec"]
+    pod["volumes"] = [{"name": "shared", "hostPath": {"path": str(shared)}}]
+    pod["topologySpreadConstraints"][0]["whenUnsatisfiable"] = "DoNotSchedule"
+    probe = {"httpGet": {"path": "/ready", "port": "http"}}
+    pod["containers"][0].update(
+        workingDir="/shared", volumeMounts=[{"name": "shared", "mountPath": "/shared"}],
+        env=[{"name": "SHOP", "value": "/shared"}, {"name": "PYTHONPATH", "value": "/srv/webapp"}],
+        startupProbe={**probe, "periodSeconds": 2, "failureThreshold": 60}, livenessProbe=probe)
+    namespace.must("apply", "-k", write_application(directory / "webapp", "webapp", [item]))
+    return ledger
+
+
+@contextlib.contextmanager
+def lost_node(kubernetes, pod, frozen):
+    """Cuts off the pod's node. With `frozen`, the pod also stops working, as in a power failure."""
+    node = pod["spec"]["nodeName"]
+    statuses = pod["status"]["containerStatuses"] + pod["status"]["initContainerStatuses"]
+    with contextlib.ExitStack() as stack:
+        for status in statuses if frozen else ():
+            task = status["containerID"].removeprefix("containerd://")
+            kubernetes.run_on(node, "ctr", "--namespace=k8s.io", "tasks", "pause", task)
+            # The kubelet may have replaced the container by then.
+            stack.callback(kubernetes.run_on, node, "sh", "-c", f"ctr --namespace=k8s.io tasks resume {task} || true")
+        kubernetes.set_connected(node, False)
+        stack.callback(kubernetes.set_connected, node, True)
+        yield
+
+
+@pytest.mark.parametrize("alive", [None, 2], ids=["crash", "partition"])
+def test_one_worker_runs_the_job_through_a_rollout_a_scale_down_and_a_lost_node(kubernetes, namespaces, tmp_path, alive):
+    """With a majority, the lost node's pod keeps running, so it has to stop the job itself."""
+    namespace = namespaces("majority" if alive else "consumer", standard="privileged", selector="app=webapp")
+    ledger = deploy_consumer(namespace, tmp_path, alive)
+
+    def settled_runner(replicas, other_than=()):
+        """Waits long enough for the job to move to the newest pod, which starts no job in its first seconds."""
+        namespace.wait_rolled_out("deployment/webapp")
+        wait_until(lambda: len(namespace.get("pods")["items"]) == replicas, "the old pods are gone")
+        runner = ledger.wait_runner(other_than, tasks=30, seconds=timeout_after(20))
+        ledger.assert_no_overlap()
+        for pod in namespace.pods().values():
+            assert [(status["ready"], status["restartCount"]) for status in pod["status"]["containerStatuses"]] == [(True, 0)]
+        return runner
+    settled_runner(3)
+    old_pods = namespace.pods()
+    namespace.must("rollout", "restart", "deployment/webapp")
+    leaving = replica_of(settled_runner(3, other_than=old_pods))
+
+    namespace.must("annotate", "pod", leaving, "controller.kubernetes.io/pod-deletion-cost=-1")
+    namespace.must("scale", "deployment/webapp", "--replicas=2")
+    settled_runner(2, other_than=[leaving])
+    namespace.must("scale", "deployment/webapp", "--replicas=3")
+    runner = settled_runner(3)
+
+    assert namespace.members_by_node() == [1, 1, 1]
+    with lost_node(kubernetes, namespace.pods()[replica_of(runner)], frozen=not alive):
+        ledger.wait_runner(other_than=[replica_of(runner)], tasks=10, seconds=timeout_after(15))
+        ledger.assert_no_overlap(killed=[] if alive else [runner])
+    print(len(ledger.entries()) // 2, "tasks, by", *ledger.runners())
 
 
 # --- docs/kubernetes.md ---

@@ -97,7 +97,7 @@ def test_on_macos_the_other_targets_are_allowed(system, target):
 @pytest.mark.parametrize("arguments, command", [
     ("image", r"docker build --tag cserf:[\d.]+ \."),
     ("image ARCH=arm64", r"docker build --platform linux/arm64 --tag cserf:[\d.]+ \."),
-    ("tutorial-image", "docker build --tag cserf-webapp:tutorial examples/webapp"),
+    ("tutorial-image", "docker build --tag cserf-webapp:tutorial --file examples/webapp/Dockerfile ."),
     ("up image", r"docker build --tag cserf:[\d.]+ \."),
     ("release ARCH=armhf", r"docker build --platform linux/arm/v7 --target binary --output dist \."),
     ("dist", "tools/make-in-container dist"),
