@@ -47,7 +47,10 @@ static bool open_udp(struct node *node, const struct endpoint *address, struct b
     struct udp_callbacks callbacks = node_udp_callbacks;
     callbacks.context = node;
     node->udp = udp_new(node->loop, address, &callbacks, reason);
-    return node->udp != NULL;
+    if (!node->udp)
+        return false;
+    udp_serve_on_yield(node->udp); /* so that busy clients cannot delay an ack */
+    return true;
 }
 
 /* Makes one attempt. On failure, leaves neither socket open. */

@@ -39,6 +39,8 @@ struct loop {
     uint32_t timer_count; /* initialized timers; each has a place reserved in the heap */
     struct loop_task *deferred, *finishing, *on_free;
     struct loop_task *batch; /* the tasks that run_tasks has yet to run */
+    struct loop_task *on_yield, *yield_batch;
+    uint64_t slice_end; /* TIMER_NEVER outside a turn, and while it yields */
     bool stopped, disowned;
     void *connections;
 };
@@ -96,7 +98,7 @@ struct loop *loop_new(void)
     if (!loop)
         return NULL;
     timer_heap_init(&loop->timers);
-    loop->wake_deadline = TIMER_NEVER;
+    loop->wake_deadline = loop->slice_end = TIMER_NEVER;
     loop->epoll = epoll_create1(EPOLL_CLOEXEC);
     loop->wake_descriptor = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
     if (loop->epoll < 0 || loop->wake_descriptor < 0 || !reserve(loop, loop->wake_descriptor) ||
@@ -107,20 +109,42 @@ struct loop *loop_new(void)
     return loop;
 }
 
-/* Runs the tasks in the order in which they were queued. They first move to `loop->batch`, so that
- * tasks queued meanwhile wait for the next turn. The move also reverses the list, which is newest
- * first. */
-static void run_tasks(struct loop *loop, struct loop_task **list)
+/* Tasks move to a batch before they run, so that those queued meanwhile wait for the next time. The
+ * move also reverses the list, which is newest first. */
+static void move_tasks(struct loop_task **list, struct loop_task **batch)
 {
     struct loop_task *task;
     while ((task = *list)) {
         LIST_REMOVE(task);
-        LIST_ADD(loop->batch, task);
+        LIST_ADD(*batch, task);
     }
+}
+
+void loop_yield(struct loop *loop)
+{
+    if (!loop->on_yield || loop_now() < loop->slice_end)
+        return;
+    loop->slice_end = TIMER_NEVER;
+    move_tasks(&loop->on_yield, &loop->yield_batch);
+    struct loop_task *task;
+    while ((task = loop->yield_batch)) {
+        loop_task_cancel(task);
+        if (!loop->disowned)
+            task->callback(task->context);
+    }
+    loop->slice_end = loop_now() + LOOP_SLICE_NS;
+}
+
+/* Runs the tasks in the order in which they were queued. */
+static void run_tasks(struct loop *loop, struct loop_task **list)
+{
+    struct loop_task *task;
+    move_tasks(list, &loop->batch);
     while ((task = loop->batch)) {
         loop_task_cancel(task);
         if (!loop->disowned || list == &loop->on_free)
             task->callback(task->context);
+        loop_yield(loop);
     }
 }
 
@@ -227,6 +251,7 @@ static int poll_watches(struct loop *loop, bool wait)
 static void run_watches(struct loop *loop, bool wait)
 {
     int count = poll_watches(loop, wait);
+    loop->slice_end = loop_now() + LOOP_SLICE_NS;
     for (int i = 0; i < count && !loop->disowned; i++) {
         struct loop_watch *watch = find_watch(loop, loop->events[i].data.fd);
         if (!watch)
@@ -235,11 +260,13 @@ static void run_watches(struct loop *loop, bool wait)
         watch->pending = 0;
         if (watch->ready)
             watch->callback(watch->context);
+        loop_yield(loop);
     }
 }
 
 /* Fires the timers that were armed before this call and are due. A timer that rearms itself for
- * "now" waits for the next turn, so it cannot starve the sockets. */
+ * "now" waits for the next turn, so it cannot starve the sockets. There is no yield between timers:
+ * each datagram rearms the timer of its node, which could then be put off in every turn. */
 static void fire_timers(struct loop *loop)
 {
     uint64_t now = loop_now();
@@ -266,6 +293,7 @@ static bool turn(struct loop *loop, bool wait)
     run_tasks(loop, &loop->deferred);
     fire_timers(loop);
     run_tasks(loop, &loop->finishing);
+    loop->slice_end = TIMER_NEVER;
     return !idle;
 }
 
@@ -381,6 +409,11 @@ void loop_defer(struct loop_task *task)
 void loop_finish_turn(struct loop_task *task)
 {
     enqueue(&task->loop->finishing, task);
+}
+
+void loop_on_yield(struct loop_task *task)
+{
+    enqueue(&task->loop->on_yield, task);
 }
 
 void loop_on_free(struct loop_task *task)

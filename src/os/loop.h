@@ -4,12 +4,18 @@
  * deferred tasks, due timers, and end-of-turn tasks such as flushing batched writes. Sockets are
  * thus always read before timers fire.
  *
+ * A turn serves everything that is ready, which can be thousands of requests. Work that cannot wait
+ * that long, such as answering a probe, also runs in the middle of a long turn; see loop_yield.
+ *
  * Timers, tasks and watches are embedded in their owners, and their fields are private. A loop
  * belongs to one thread. Any callback may arm, cancel or finalize anything, including itself. */
 #ifndef OS_LOOP_H
 #define OS_LOOP_H
 
+#include "time_units.h"
 #include "timer_heap.h"
+
+#define LOOP_SLICE_NS (2 * NANOSECONDS_PER_MS) /* see loop_yield */
 
 struct loop;
 
@@ -102,6 +108,12 @@ void loop_task_cancel(struct loop_task *task);
 void loop_defer(struct loop_task *task);
 /* Runs the task once, at the end of the current turn and before the loop sleeps. */
 void loop_finish_turn(struct loop_task *task);
+/* Runs the task once, when a long turn next yields. It does not keep the loop awake. */
+void loop_on_yield(struct loop_task *task);
+/* Runs those tasks if the turn has kept them waiting for LOOP_SLICE_NS. The loop calls this after each
+ * watch and task. A callback that serves many requests calls it between them, at a point where it
+ * is safe for datagrams to be delivered. Outside a turn, it does nothing. */
+void loop_yield(struct loop *loop);
 /* Runs the task when the loop is freed. This is for objects that outlive their owner. */
 void loop_on_free(struct loop_task *task);
 

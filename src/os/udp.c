@@ -84,7 +84,7 @@ struct udp {
     bool serves_requests;
     bool is_urgent; /* see udp_set_urgent */
     struct loop_watch watch;
-    struct loop_task flush, more;
+    struct loop_task flush, more, yield;
     struct udp_callbacks callbacks;
     struct udp_counters counters;
     struct receiver in;
@@ -243,6 +243,7 @@ void udp_free(struct udp *udp)
         udp_flush(udp);
     loop_task_cancel(&udp->flush);
     loop_task_cancel(&udp->more);
+    loop_task_cancel(&udp->yield);
     loop_timer_fini(&udp->polling.timer);
     loop_watch_fini(&udp->watch);
     if (udp->descriptor >= 0)
@@ -334,7 +335,7 @@ static void release_pages(struct receiver *in)
     in->grown = false;
 }
 
-bool udp_receive(struct udp *udp)
+static bool receive(struct udp *udp, bool flushes)
 {
     struct receiver *in = &udp->in;
     assert(!in->active);
@@ -359,7 +360,28 @@ bool udp_receive(struct udp *udp)
     /* No wakeup will come for datagrams that are already in the slots, or while we are polling. */
     if (in->next < in->count || (more && timer_armed(&udp->polling.timer.timer)))
         loop_defer(&udp->more);
+    if (flushes && !loop_is_disowned(udp->watch.loop))
+        udp_flush(udp);
     return more;
+}
+
+bool udp_receive(struct udp *udp)
+{
+    return receive(udp, false);
+}
+
+static void on_yield(void *context)
+{
+    struct udp *udp = context;
+    loop_on_yield(&udp->yield);
+    receive(udp, true);
+}
+
+void udp_serve_on_yield(struct udp *udp)
+{
+    assert(!udp->yield.link);
+    loop_task_init(&udp->yield, udp->watch.loop, on_yield, udp);
+    loop_on_yield(&udp->yield);
 }
 
 /* --- sending --- */

@@ -65,6 +65,9 @@ void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram);
  * every 10 ms, which saves most of its wakeups. */
 void udp_set_urgent(struct udp *udp, bool is_urgent);
 
+/* From now on, the socket is also read and flushed whenever a long turn yields (loop_yield). */
+void udp_serve_on_yield(struct udp *udp);
+
 /* Prepares the socket for clients that wait for a reply. It becomes urgent, and udp_reply can be
  * used. Returns false with the reason in `error`. */
 bool udp_serve_requests(struct udp *udp, struct buffer *error);

@@ -270,6 +270,8 @@ static void run_requests(struct api_client *client)
         rest = span_from(request, size);
         if (size == 0)
             break;
+        if (rest.size > 0)
+            loop_yield(client->server->config.loop);
     }
     size_t used = client->closing ? client->input.size : client->input.size - rest.size;
     client->server->input_bytes -= used;

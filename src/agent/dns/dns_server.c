@@ -189,8 +189,11 @@ static void answer_all(void *context)
 {
     struct dns_client *client = context;
     bool keeps_up;
-    while ((keeps_up = connection_unsent(client->connection) <= UNSENT_MAX) && answer_next(client))
+    while ((keeps_up = connection_unsent(client->connection) <= UNSENT_MAX) &&
+           answer_next(client)) {
         loop_timer_set(&client->timer, loop_now() + TCP_TIMEOUT_NS);
+        loop_yield(client->server->config.loop);
+    }
     connection_set_reading(client->connection, keeps_up);
 }
 

@@ -347,6 +347,8 @@ static size_t run_requests(struct rpc_session *session)
             refuse_request(session, status, &request, input);
         buffer_fini(&session->server->unpacked);
         offset += size;
+        if (offset < session->input.size)
+            loop_yield(session->server->config.loop);
     }
     return offset;
 }

@@ -360,3 +360,60 @@ TEST_F(freeing_inside_a_callback_ends_the_callbacks, open_loop, close_loop)
     loop_turn(loop, false);
     assert_int_equal(right.received, 1);
 }
+
+/* --- long turns --- */
+
+static void use_up_slice(void)
+{
+    uint64_t end = loop_now() + LOOP_SLICE_NS;
+    while (loop_now() < end) {
+    }
+}
+
+/* Leaves a datagram in the socket of `right`, and one in its queue. */
+static void serve_slow_request(void *context)
+{
+    (void)context;
+    udp_send(left.udp, &right.at, span_text("ping"));
+    udp_flush(left.udp);
+    udp_send(right.udp, &left.at, span_text("ack"));
+    use_up_slice();
+}
+
+static void note_counters(void *counters)
+{
+    *(struct udp_counters *)counters = *udp_counters(right.udp);
+}
+
+static struct udp_counters counters_after_slow_request(struct loop *loop)
+{
+    struct udp_counters counters = {0};
+    struct loop_task slow, next;
+    loop_task_init(&slow, loop, serve_slow_request, NULL);
+    loop_task_init(&next, loop, note_counters, &counters);
+    loop_defer(&slow);
+    loop_defer(&next);
+    loop_turn(loop, false);
+    return counters;
+}
+
+TEST_F(a_long_turn_flushes_a_socket_only_if_it_has_asked_for_that, open_loop, close_loop)
+{
+    assert_true(open_side(&left, *state, "127.0.0.1"));
+    assert_true(open_side(&right, *state, "127.0.0.1"));
+    assert_int_equal(counters_after_slow_request(*state).sent, 0);
+    udp_serve_on_yield(right.udp);
+    assert_int_equal(counters_after_slow_request(*state).sent, 2);
+    assert_int_equal(counters_after_slow_request(*state).sent, 3);
+}
+
+TEST_F(a_yield_outside_a_turn_delivers_nothing, open_loop, close_loop)
+{
+    assert_true(open_side(&left, *state, "127.0.0.1"));
+    assert_true(open_side(&right, *state, "127.0.0.1"));
+    udp_serve_on_yield(right.udp);
+    loop_turn(*state, false);
+    serve_slow_request(NULL);
+    loop_yield(*state);
+    assert_int_equal(right.received, 0);
+}
