@@ -6,6 +6,7 @@ import resource
 import signal
 import socket
 import subprocess
+import urllib.request
 from contextlib import ExitStack
 
 import pytest
@@ -118,6 +119,21 @@ def test_a_reported_failure_is_logged_as_text_and_stops_only_its_own_run(agent):
     stream, _ = started(agent, f"backup?{QUICK}")
     for stale in run, "backup":
         assert api.call("POST", f"/v1/job-failure/{stale}").error == (410, "run-ended")
+
+
+def test_an_expected_job_and_its_metric_follow_an_http_runner(cluster):
+    agent = cluster.prepare(OURS, "db-1", config={"expect_jobs": ["backup"]})
+    agent.config["http_addr"] = f"{agent.host}:7374"
+    wait_jobs(agent.start(), ("backup", "no-runner", [], 0))
+    stream, _ = started(agent, f"backup?{QUICK}")
+    wait_jobs(agent, ("backup", "running", ["db-1"], 1))
+
+    def metrics():
+        with urllib.request.urlopen(f"http://{agent.host}:7374/metrics", timeout=TIMEOUT_S) as page:
+            return page.read()
+    wait_until(lambda: b'serf_job_runners{name="backup"} 1' in metrics(), "the metric counts the runner")
+    stream.close()
+    wait_jobs(agent, ("backup", "no-runner", [], 0))
 
 
 def test_a_job_that_keeps_failing_moves_and_is_reported(agent, preferred, worker, tmp_path):

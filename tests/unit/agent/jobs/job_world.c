@@ -239,8 +239,13 @@ static void tick_pod(struct pod *pod)
     for_each_client(pod, tick_client);
     if (!pod->jobs && !pod->is_deleted && now() >= pod->restarts_at)
         start_agent(pod);
-    if (pod->jobs && !pod->host->paused)
+    if (pod->jobs && !pod->host->paused) {
         tick_agent(pod);
+        if (world.options.cpu_wait > 0) {
+            pod->host->paused = true;
+            pod->resumes_at = now() + random_below(&world.network->random, world.options.cpu_wait);
+        }
+    }
     if (now() >= pod->resumes_at) /* it reads its datagrams first, as the agent does */
         pod->host->paused = false;
 }

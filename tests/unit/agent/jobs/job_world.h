@@ -53,6 +53,7 @@ struct world_options {
     uint64_t stop_time;     /* that a client needs */
     bool closes_on_silence; /* before it has stopped, as some HTTP libraries do */
     bool allows_overlap;
+    uint64_t cpu_wait; /* after each of its turns, an agent waits up to this long for a CPU */
 };
 
 extern struct world {

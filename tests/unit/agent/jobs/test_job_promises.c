@@ -24,7 +24,8 @@ static uint64_t random_duration(void)
 
 static bool is_serving(const struct pod *pod)
 {
-    return pod->jobs && !pod->host->paused && !pod->is_deleted && !pod->is_shutting_down &&
+    bool hangs = pod->resumes_at > world.network->now + world.options.cpu_wait;
+    return pod->jobs && !hangs && !pod->is_deleted && !pod->is_shutting_down &&
            serf_member_list_state(pod->host->serf) != MEMBER_LIST_NOT_JOINED;
 }
 
@@ -116,7 +117,8 @@ static uint64_t setting(const char *name, uint64_t otherwise)
     return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
-/* The queries have stop timeouts of 5 and 15 seconds, and most clients use all of theirs. */
+/* The queries have stop timeouts of 5 and 15 seconds, and most clients use all of theirs. In every
+ * seventh scenario, all agents are starved of CPU. */
 static void run_scenarios(size_t pods, const char *const queries[2], void (*fault)(void))
 {
     uint64_t first = setting("JOB_SEED", 1), count = setting("JOB_SEEDS", 20);
@@ -130,11 +132,13 @@ static void run_scenarios(size_t pods, const char *const queries[2], void (*faul
             .query = queries[is_slow],
             .stop_time = seed % 5 == 0 ? MILLISECONDS(100) : stop_timeout - MILLISECONDS(100),
             .closes_on_silence = seed % 2 == 0});
+        world.options.cpu_wait = seed % 7 == 0 ? MILLISECONDS(500) : 0;
         for (int i = 0; i < FAULTS; i++) {
             fault();
             world_run(random_duration());
         }
         network_heal(world.network);
+        world.options.cpu_wait = 0;
         world_run(SECONDS(180));
         world_assert_all_jobs_run();
         world_end();
