@@ -120,6 +120,42 @@ TEST(event_that_arrives_after_its_time_was_evicted_is_reported_everywhere)
     network_free(network);
 }
 
+/* HashiCorp Serf sends an event again without its nonce and age. */
+TEST(late_copy_of_an_evicted_event_is_neither_delivered_nor_reported)
+{
+    const struct user_event_message copy = {.ltime = 1, .name = span_text("e")};
+    struct network *network = large_cluster(3);
+    for (uint32_t i = 0; i < 3; i++)
+        send_event(network, &network->hosts[i], "e");
+    flood(network, 1, FITTING + 10);
+    restart(network, &network->hosts[1], false);
+    restart(network, &network->hosts[2], true);
+    for (uint32_t i = 0; i < 3; i++)
+        host_hears(network, &network->hosts[i], &copy);
+    network_run(network, SECONDS(120));
+    for (uint32_t i = 0; i < 3; i++)
+        assert_outcome(&network->hosts[i], FITTING + 13, 0);
+    network_free(network);
+}
+
+/* The cluster's clock is below the floor of the newcomer, in its window, or beyond it. */
+TEST(window_that_overflowed_before_the_join_reaches_the_cluster)
+{
+    for (uint32_t earlier = 50; earlier <= 650; earlier += 300) {
+        struct network *network = large_cluster(1);
+        struct host *peer = start(network, 1, NULL);
+        join(network, start(network, 2, NULL), 1);
+        network_run(network, SECONDS(10));
+        send_many(network, peer, "other", earlier);
+        flood(network, 1, FITTING + 100);
+        join(network, &network->hosts[0], 1);
+        network_run(network, SECONDS(200));
+        assert_outcome(&network->hosts[0], FITTING + 100, 0);
+        assert_outcome(peer, FITTING, 100);
+        network_free(network);
+    }
+}
+
 TEST(too_many_events_of_one_time_are_reported_once)
 {
     struct network *network = large_cluster(2);

@@ -81,7 +81,9 @@ void unsent_events_release(struct serf *serf, uint64_t clock)
     /* Without memory, the events keep their times and spread by push/pull. */
     struct unsent_event *events =
         unsent->count > 0 ? calloc(serf->config.event_buffer, sizeof *events) : NULL;
-    bool moves = events && !unsent->keep_times && clock > unsent->first;
+    /* If the first events have been evicted, the rest may be ahead of `clock` already. Moving them
+     * back would put them below the floor, where no member accepts them. */
+    bool moves = events && !unsent->keep_times && clock > unsent_events_clock(serf);
     if (moves)
         event_coalescing_flush(serf); /* or a held event would be superseded by its own new copy */
     uint32_t count = events ? collect(serf, events, moves) : 0;
