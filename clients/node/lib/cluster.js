@@ -94,13 +94,11 @@ class Cluster extends Emitter {
     this.#logger = logger;
     this.#subscribers = new Emitter(logger).setMaxListeners(0);
     this.#watch = new Watch(this.#agent, logger, watchUrl([])).setMaxListeners(0);
-    this.#watch.on("record", (record) => {
+    this.#watch.on("record", (record, previousState) => {
       if (record.event === "reset") this.emit("reset", record.reason);
       else this.#subscribers.emit(`${record.event} ${record.name}`, record);
-    });
-    this.#watch.on("state", (state, previous) => {
-      if (state !== previous && previous === "disconnected") this.emit("connect");
-      if (state !== previous && state === "disconnected") this.emit("disconnect");
+      const wasConnected = previousState !== "disconnected";
+      if (record.member_list && this.connected !== wasConnected) this.emit(wasConnected ? "disconnect" : "connect");
     });
     process.on("exit", this.#closeJobs);
   }

@@ -5,7 +5,7 @@
 "use strict";
 
 const { Agent, url } = require("./agent.js");
-const { CserfError, TooLargeError, toCserfError } = require("./errors.js");
+const { CserfError, TooLargeError } = require("./errors.js");
 const { backOff, within } = require("./timers.js");
 
 /** @import { Standalone } from "./standalone.js" */
@@ -82,12 +82,11 @@ class Outbox {
   async #send(key) {
     // Another invalidation of this key during the request must get an event of its own.
     this.#keys.delete(key);
-    const error = await this.#agent.post(this.#path, Buffer.from(key)).then(() => {}, toCserfError);
-    if (!error) {
+    try {
+      await this.#agent.post(this.#path, Buffer.from(key));
       this.#failures = 0;
-    } else if (error instanceof TooLargeError) {
-      this.#clearInstead(error.message);
-    } else {
+    } catch (error) {
+      if (error instanceof TooLargeError) return this.#clearInstead(error.message);
       if (this.#failures === 0) this.#logger.warn(`cserf: Cannot send "${this.#eventName}", and will keep trying: ${error}`);
       this.#enqueue(key);
       await backOff(this.#failures++);

@@ -113,7 +113,7 @@ class Watch extends EventEmitter {
     this.memberName = record.self ?? this.memberName;
     this.#state = record.member_list ?? previous;
     this.emit("record", record, previous);
-    if (record.member_list) this.emit("state", this.#state, previous);
+    if (record.member_list) this.emit("state");
   }
 }
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import random
 import re
@@ -98,10 +99,8 @@ class Agent:
             # "localhost" can have two addresses, of which the agent listens on one.
             *others, last = socket.getaddrinfo(self._host.encode() or None, self._port, type=socket.SOCK_STREAM)
             for family, *_, address in others:
-                try:
+                with contextlib.suppress(OSError):
                     return Connection(family, address)
-                except OSError:
-                    continue
             return Connection(last[0], last[4])
         except OSError as error:
             raise UnavailableError(f"cannot reach the agent at {self._address}: {error}; "

@@ -32,9 +32,9 @@ class Listeners:
         spawn("callbacks", self._run)
 
     def close(self) -> None:
-        with lock:
-            self._closed = True
-            self._changed.notify()
+        """The caller holds the lock."""
+        self._closed = True
+        self._changed.notify()
 
     def names(self) -> set[str]:
         return {topic for topic in self._topics.values() if isinstance(topic, str)}

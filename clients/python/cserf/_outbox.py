@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import threading
 import time
-from collections import OrderedDict
 
 from ._agent import Agent, backoff, url
 from ._errors import CserfError, TooLargeError
@@ -21,7 +20,8 @@ CLEAR_INTERVAL_S = 1  # Clears are merged, since each one makes the whole cluste
 
 
 class Outbox:
-    """Sends one cache's invalidations on a thread, and retries until the agent accepts them."""
+    """Sends one cache's invalidations on a thread, and retries until the agent accepts them.
+    Callers hold the lock."""
 
     def __init__(self, agent: Agent | Standalone, event_name: str) -> None:
         self.used = False
@@ -29,41 +29,33 @@ class Outbox:
         self._event_name = event_name
         self._target = url("event", event_name)
         self._changed = threading.Condition(lock)
-        self._keys: OrderedDict[str, None] = OrderedDict()
-        self._must_clear = False
+        self._keys: dict[str, None] = {}  # an ordered set, which can include CLEAR
         self._next_clear_at = 0.0
         self._sending = False
         self._closed = False
         spawn(event_name, self._run)
 
     def add(self, key: str) -> None:
-        with lock:
-            if self._closed:
-                raise CserfError("cannot invalidate: the cluster has been closed", "closed")
-            if isinstance(self._agent, Agent):
-                self.used = True
-                self._enqueue(key)
+        if self._closed:
+            raise CserfError("cannot invalidate: the cluster has been closed", "closed")
+        if isinstance(self._agent, Agent):
+            self.used = True
+            self._enqueue(key)
 
     def flush(self, deadline: float) -> bool:
-        with lock:
-            return self._changed.wait_for(lambda: not (self._keys or self._must_clear or self._sending),
-                                          deadline - time.monotonic())
+        return self._changed.wait_for(lambda: not self._keys and not self._sending, deadline - time.monotonic())
 
     def close(self) -> None:
-        with lock:
-            self._closed = True
-            self._changed.notify_all()
+        self._closed = True
+        self._changed.notify_all()
 
     def _enqueue(self, key: str, reason: object = None) -> None:
         with lock:
-            if key == CLEAR:
-                if reason and not self._must_clear:
-                    log.warning("Sending %r for the whole cache: %s", self._event_name, reason)
-                self._must_clear = True
-            elif len(self._keys) < QUEUED_KEYS_MAX:
-                self._keys[key] = None
-            else:
-                self._enqueue(CLEAR, f"more than {QUEUED_KEYS_MAX} keys are waiting")
+            if len(self._keys) >= QUEUED_KEYS_MAX:
+                key, reason = CLEAR, f"more than {QUEUED_KEYS_MAX} keys are waiting"
+            if reason and CLEAR not in self._keys:
+                log.warning("Sending %r for the whole cache: %s", self._event_name, reason)
+            self._keys[key] = None
             self._changed.notify_all()
 
     def _take(self) -> str | None:
@@ -74,14 +66,15 @@ class Outbox:
             self._changed.notify_all()
             while not self._closed:
                 delay = self._next_clear_at - time.monotonic()
-                if self._must_clear and delay <= 0:
-                    self._must_clear = False
+                if CLEAR in self._keys and delay <= 0:
                     self._next_clear_at = time.monotonic() + CLEAR_INTERVAL_S
-                    self._keys = OrderedDict.fromkeys([CLEAR])
-                if self._keys:
-                    self._sending = True
-                    return self._keys.popitem(last=False)[0]
-                self._changed.wait(delay if self._must_clear else None)
+                    self._keys = {CLEAR: None}
+                for key in self._keys:
+                    if key != CLEAR or delay <= 0:
+                        del self._keys[key]
+                        self._sending = True
+                        return key
+                self._changed.wait(delay if self._keys else None)
             return None
 
     def _run(self) -> None:

@@ -8,7 +8,7 @@ import logging
 import os
 import threading
 from collections.abc import Awaitable, Callable
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from typing import Any
 
 log = logging.getLogger("cserf")
@@ -49,7 +49,7 @@ class Callback:
     connection pools are bound to that loop. Without such a loop, it gets a temporary one.
     """
 
-    def __init__(self, function: Callable[..., object] | None) -> None:
+    def __init__(self, function: Callable[..., object]) -> None:
         if not callable(function):
             raise TypeError(f"expected a function, not {function!r}")
         self.function = function
@@ -67,9 +67,8 @@ class Callback:
         if self._loop is None or self._loop.is_closed() or self._pid != os.getpid():
             return asyncio.run(coroutine)
         future = asyncio.run_coroutine_threadsafe(coroutine, self._loop)
-        done = threading.Event()
-        future.add_done_callback(lambda _: done.set())
-        while not done.wait(1):
+        while not future.done():
+            wait([future], timeout=1)
             if self._loop.is_closed():
                 future.cancel()
         if future.cancelled():

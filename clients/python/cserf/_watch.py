@@ -25,7 +25,7 @@ def watch_url(names: Collection[str] = (), service: str | None = None, tags: Map
 
 class Watch:
     """Passes each record to `handle`, with the lock held. Losing the agent is reported like any
-    other change of the member list, whose state is then "disconnected"."""
+    other change of the member list, whose state is then "disconnected". Callers hold the lock too."""
 
     def __init__(self, agent: Agent | Standalone, target: str, handle: Callable[[Record], None]) -> None:
         self.member_name: str | None = None
@@ -54,17 +54,15 @@ class Watch:
 
     def retarget(self, target: str) -> None:
         """Reconnects with other filters. The agent replays whatever arrives in between."""
-        with lock:
-            if self._connection and target != self._target:
-                self._connection.interrupt()
-                self._connection = None
-            self._target = target
+        if self._connection and target != self._target:
+            self._connection.interrupt()
+            self._connection = None
+        self._target = target
 
     def close(self) -> None:
-        with lock:
-            self._closed = True
-            self.retarget("")
-            self._deliver({"event": "member-list", "member_list": "disconnected"})
+        self._closed = True
+        self.retarget("")
+        self._deliver({"event": "member-list", "member_list": "disconnected"})
 
     def _run(self, agent: Agent) -> None:
         failures = 0
