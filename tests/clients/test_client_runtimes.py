@@ -236,3 +236,90 @@ def test_the_queue_of_node_events_is_bounded_and_flushed_by_close():
         });
     """)
     assert output == ["BusyError", "16384"]
+
+
+def test_a_blocked_event_loop_does_not_time_out_an_unsent_event():
+    output, _ = run_script("node", None, """
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          cluster.subscribe("news", (event) => console.log(event.text));
+          await cluster.send("news", "x".repeat(600)).catch((error) => console.log(error.name));
+          cluster.send("news", "hello");
+          const later = performance.now() + 6000;
+          performance.now = () => later;
+        });
+    """)
+    assert output == ["TooLargeError", "hello"]
+
+
+def test_node_refuses_arguments_that_it_would_silently_misread():
+    run_script("node", None, """
+        const { rejects } = require("node:assert");
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          const pages = cluster.cache("pages", Object.assign(new Map(), { async get() {} }));
+          await rejects(pages.get("home", () => "page"), /TypeError.*synchronous/);
+          await rejects(cluster.peers({ tags: { role: /web/ } }), /TypeError.*"role" must be a string/);
+          await rejects(cluster.send("news", new Uint16Array([256])), /TypeError.*Uint8Array/);
+          await cluster.peers({ tags: { role: "web" } });
+          await cluster.send("news", new Uint8Array([255]));
+        });
+    """)
+
+
+def test_node_reports_each_change_of_the_connection_once(agent):
+    output, _ = run_script("node", agent, """
+        require("cserf").connect().then((cluster) => {
+          for (const event of ["connect", "disconnect"]) cluster.on(event, () => console.log(event));
+          cluster.subscribe("news", () => cluster.close());
+          cluster.send("news");
+        });
+    """)
+    assert output == ["disconnect"]
+
+
+def test_python_refuses_a_job_that_could_never_run():
+    _, log = run_script("python", None, """
+        import functools, re, threading, unittest, cserf
+
+        async def consume(queue):
+            pass
+
+        cluster, raises = cserf.connect(standalone=True), unittest.TestCase().assertRaisesRegex
+        for run in lambda: None, consume:
+            with raises(TypeError, "def run.stopping."):
+                cluster.job("wrong", run)
+        with raises(TypeError, "'role' must be a str"):
+            cluster.job("wrong", threading.Event.wait, tags={"role": re.compile("web")})
+        injected = functools.wraps(lambda database, stopping: None)(lambda stopping: None)
+        for run in threading.Event.wait, functools.partial(consume, "orders"), injected, bool:
+            cluster.job("right", run, tags={"role": "web"})
+        cluster.close()
+    """)
+    assert log == ""
+
+
+def test_a_python_job_reports_why_it_did_not_start_even_if_stop_fails_too(agent):
+    run_script("python", agent, """
+        import threading, cserf
+
+        def start():
+            attempts.release()
+            raise RuntimeError("broken start")
+
+        attempts = threading.Semaphore(0)
+        cserf.connect().job("scheduler", start=start, stop=lambda: 1 / 0, delay=0.1, stop_timeout=1)
+        attempts.acquire()
+        attempts.acquire()
+    """)
+    agent.wait_log("broken start")
+
+
+def test_python_does_not_flush_a_query_that_awaits_its_answers():
+    run_script("python", None, """
+        import threading, cserf
+
+        cluster, asked = cserf.connect(standalone=True), threading.Event()
+        cluster.answer("slow", lambda query: asked.set())
+        threading.Thread(target=lambda: cluster.ask("slow", timeout=600), daemon=True).start()
+        asked.wait()
+        assert cluster.flush()
+    """)

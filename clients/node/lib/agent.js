@@ -19,7 +19,10 @@ const ERRORS = { 413: TooLargeError, 429: BusyError, 431: TooLargeError, 503: Un
  */
 function url(route, name, { tags = {}, ...parameters } = {}) {
   const query = new URLSearchParams();
-  const tag = Object.entries(tags).map(([key, expression]) => `${key}=${expression}`);
+  const tag = Object.entries(tags).map(([key, expression]) => {
+    if (typeof expression === "string") return `${key}=${expression}`;
+    throw new TypeError(`the expression for the tag "${key}" must be a string, not ${expression}`);
+  });
   for (const [key, values] of Object.entries({ tag: tag.sort(), ...parameters })) {
     for (const value of [values ?? []].flat()) query.append(key, value);
   }

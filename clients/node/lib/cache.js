@@ -57,6 +57,7 @@ class Cache {
     checkKey(key);
     if (!this.active) return load();
     const cached = this.#store.get(key);
+    if (cached instanceof Promise) throw new TypeError("a cache needs a synchronous store, but its get() returned a promise");
     if (cached !== undefined) return cached;
     const ticket = this.#tickets.get(key) ?? Symbol();
     this.#tickets.set(key, ticket);

@@ -1,7 +1,7 @@
 // The application's handle on the cluster. index.d.ts documents its methods.
 "use strict";
 
-const { inspect } = require("node:util");
+const { inspect, types } = require("node:util");
 const { Agent, url } = require("./agent.js");
 const { Cache } = require("./cache.js");
 const { Emitter } = require("./emitter.js");
@@ -42,7 +42,7 @@ function duration(milliseconds) {
 
 /** @param {api.Payload} payload */
 function toBuffer(payload) {
-  if (typeof payload === "string" || ArrayBuffer.isView(payload)) return Buffer.from(payload);
+  if (typeof payload === "string" || types.isUint8Array(payload)) return Buffer.from(payload);
   throw new TypeError(`a payload must be a string or a Uint8Array, not ${inspect(payload)}`);
 }
 
@@ -62,7 +62,8 @@ class Cluster extends Emitter {
   /** @type {Promise<unknown>} */
   #lastSend = Promise.resolve();
   #queuedEvents = 0;
-  #acceptedAt = 0;
+  /** @type {number | undefined} The time of the first attempt since the queue last made progress. */
+  #tryingSince;
   /** @type {Promise<void> | undefined} */
   #closing;
   #closed = false;
@@ -154,14 +155,16 @@ class Cluster extends Emitter {
     const body = toBuffer(payload);
     const queuedAt = performance.now();
     if (this.#queuedEvents >= QUEUED_EVENTS_MAX) throw new BusyError(`${QUEUED_EVENTS_MAX} events are already waiting`, "busy");
+    if (this.#queuedEvents === 0) this.#tryingSince = undefined;
     this.#queuedEvents++;
     // Events go out one at a time, so that a burst needs one connection and backs off as a whole.
     // They time out only if the queue makes no progress.
     const sent = this.#lastSend.then(async () => {
-      await this.#post(path, body, Math.max(queuedAt, this.#acceptedAt));
-      this.#acceptedAt = performance.now();
-    });
-    this.#lastSend = sent.catch(() => {}).finally(() => this.#queuedEvents--);
+      this.#tryingSince ??= performance.now();
+      await this.#post(path, body, Math.max(queuedAt, this.#tryingSince));
+      this.#tryingSince = undefined;
+    }).finally(() => this.#queuedEvents--);
+    this.#lastSend = sent.catch(() => {});
     await sent;
   }
 

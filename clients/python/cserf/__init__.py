@@ -1,5 +1,6 @@
 """Singleton jobs, cache invalidation, peers, events and queries through a local cserf agent.
 
+    scheduler.start(paused=True)
     cluster = cserf.connect()
     cluster.job("scheduler", start=scheduler.resume, stop=scheduler.pause)
     pages = cluster.cache("pages", {})

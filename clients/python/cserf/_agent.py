@@ -23,6 +23,9 @@ def url(route: str, name: str = "", tags: Mapping[str, str] | None = None, **par
     """Builds a request's URL. A list repeats its parameter, and None omits it."""
     path = f"/v1/{route}/{quote(name, safe='')}" if name else f"/v1/{route}"
     if tags:
+        for key, expression in tags.items():
+            if not isinstance(expression, str):
+                raise TypeError(f"the expression for the tag {key!r} must be a str, not {expression!r}")
         parameters["tag"] = [f"{key}={expression}" for key, expression in sorted(tags.items())]
     given = {key: value for key, value in parameters.items() if value is not None}
     return f"{path}?{urlencode(given, doseq=True)}" if given else path

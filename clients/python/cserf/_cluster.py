@@ -16,7 +16,7 @@ from typing import Any
 from ._agent import Agent, backoff, duration, url
 from ._cache import Cache, Value
 from ._errors import CserfError
-from ._job import Job, run_until_stopped, start_and_stop
+from ._job import Job, checked_run, run_until_stopped, start_and_stop
 from ._listeners import RESET, Listeners
 from ._messages import Event, Query, Record, Response, payload_of, to_bytes
 from ._outbox import CLEAR, Outbox
@@ -124,7 +124,7 @@ class Cluster:
         the agent restarts or moves the job. The options are those of `serf run`, in seconds.
         """
         if run and not start and not stop:
-            work = partial(run_until_stopped, Callback(run))
+            work = partial(run_until_stopped, checked_run(Callback(run)))
         elif start and stop and not run:
             work = partial(start_and_stop, Callback(start), Callback(stop), stop_timeout)
         else:
@@ -159,7 +159,14 @@ class Cluster:
 
         Raises TooLargeError, or after five seconds of retries, BusyError or UnavailableError.
         """
-        self._post(url("event", _checked(name)), to_bytes(payload))
+        with lock:
+            self._sends += 1
+        try:
+            self._post(url("event", _checked(name)), to_bytes(payload))
+        finally:
+            with lock:
+                self._sends -= 1
+                self._send_ended.notify_all()
 
     async def asend(self, name: str, payload: str | bytes = b"") -> None:
         """Like send(), without blocking the event loop."""
@@ -207,7 +214,7 @@ class Cluster:
         returns whether none is left. Call it before os._exit(), as in a multiprocessing worker."""
         deadline = time.monotonic() + SEND_TIMEOUT_S
         with lock:
-            sent = self._request_ended.wait_for(lambda: self._requests == 0, SEND_TIMEOUT_S)
+            sent = self._send_ended.wait_for(lambda: self._sends == 0, SEND_TIMEOUT_S)
             return sent and all(cache._outbox.flush(deadline) for cache in list(self._caches.values()))
 
     def close(self) -> None:
@@ -257,8 +264,8 @@ class Cluster:
         """Sets up what belongs to one process. Threads do not survive a fork, so a child repeats it."""
         self._closing = False
         self._may_have_lost_events = False
-        self._requests = 0
-        self._request_ended = threading.Condition(lock)
+        self._sends = 0
+        self._send_ended = threading.Condition(lock)
         self._agent.close_idle()
         self._subscribers.start()
         self._responders.start()
@@ -292,23 +299,16 @@ class Cluster:
         """Retries only what the agent has certainly not carried out, so nothing is sent twice."""
         deadline = time.monotonic() + SEND_TIMEOUT_S
         failures = 0
-        with lock:
-            if self not in _open_clusters:  # A job that close() is stopping can still send.
-                raise CserfError("cannot send: the cluster has been closed", "closed")
-            self._requests += 1
-        try:
-            while True:
-                try:
-                    return self._agent.post(target, body, timeout)
-                except CserfError as error:
-                    if error.code not in ("busy", "unavailable", "unreachable") or time.monotonic() > deadline:
-                        raise
-                time.sleep(backoff(failures))
-                failures += 1
-        finally:
-            with lock:
-                self._requests -= 1
-                self._request_ended.notify_all()
+        if self not in _open_clusters:  # A job that close() is stopping can still send.
+            raise CserfError("cannot send: the cluster has been closed", "closed")
+        while True:
+            try:
+                return self._agent.post(target, body, timeout)
+            except CserfError as error:
+                if error.code not in ("busy", "unavailable", "unreachable") or time.monotonic() > deadline:
+                    raise
+            time.sleep(backoff(failures))
+            failures += 1
 
     def _respond(self, callback: Callback, record: Record) -> None:
         answer = callback(Query(payload_of(record), record["name"], record["from"]))

@@ -26,9 +26,22 @@ LIKELY_MISTAKES = ("unselected", "no-quorum", "tags-refused", "not-joined")
 Work = Callable[[StopSignal], None]  # returns once the signal is set and the work has stopped
 
 
+def _arguments(run: Callback, stopping: StopSignal) -> list[StopSignal]:
+    return [] if inspect.iscoroutinefunction(run.function) else [stopping]
+
+
+def checked_run(run: Callback) -> Callback:
+    """Refuses a wrong signature at startup. It would otherwise fail only once this process is chosen."""
+    try:
+        with contextlib.suppress(ValueError):  # Some built-in functions have no signature.
+            inspect.signature(run.function, follow_wrapped=False).bind(*_arguments(run, StopSignal()))
+    except TypeError as error:
+        raise TypeError(f"a job must be `def run(stopping)` or `async def run()`, not {run.function!r}") from error
+    return run
+
+
 def run_until_stopped(run: Callback, stopping: StopSignal) -> None:
-    arguments = [] if inspect.iscoroutinefunction(run.function) else [stopping]
-    run(*arguments, stopping=stopping)
+    run(*_arguments(run, stopping), stopping=stopping)
     stopping.wait()  # The function may have left threads or timers running.
 
 
@@ -36,7 +49,8 @@ def start_and_stop(start: Callback, stop: Callback, stop_timeout: float, stoppin
     try:
         start()
     except BaseException:
-        stop()  # Part of the work may have started.
+        with contextlib.suppress(Exception):
+            stop()  # Part of the work may have started.
         raise
     stopping.wait()
     deadline = time.monotonic() + stop_timeout
