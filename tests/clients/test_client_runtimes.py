@@ -166,6 +166,23 @@ def test_an_async_job_ends_with_its_loop_and_works_without_one():
     assert (output, log) == (["stopped", "stopped"], "")
 
 
+def test_a_cancellation_that_leaks_from_an_async_job_is_a_failure():
+    _, log = run_script("python", None, """
+        import asyncio, threading, cserf
+
+        async def consume():
+            started.release()
+            raise asyncio.CancelledError
+
+        started = threading.Semaphore(0)
+        with cserf.connect(standalone=True) as cluster:
+            cluster.job("consumer", consume)
+            started.acquire()
+            started.acquire()
+    """)
+    assert "Job 'consumer' has failed" in log
+
+
 def test_a_stuck_python_callback_delays_no_invalidation_and_ends_in_a_reset():
     run_script("python", None, """
         import queue, threading, cserf

@@ -82,5 +82,7 @@ async def _await_until(awaitable: Awaitable[object], stopping: StopSignal) -> ob
     if not stopping.is_set():
         stopped: asyncio.Future[Any] = asyncio.wrap_future(stopping.future)
         await asyncio.wait([task, stopped], return_when=asyncio.FIRST_COMPLETED)
+    if task.cancelled() and not stopping.is_set():
+        raise RuntimeError("the function raised CancelledError, although it was not told to stop")
     task.cancel()
     return await task
