@@ -6,11 +6,12 @@ cluster are all ready."""
 import base64
 import json
 import re
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from agents import timeout_after, wait_until
+from agents import OURS, timeout_after, wait_until
 from containers import version
 from key_life import KeyLife, new_key
 from ledger import APPLICATION, Ledger
@@ -19,7 +20,7 @@ from real import cluster, policies
 from real.namespace import Namespace
 from real.reader import Reader
 from sidecar import PAGE, SELECTED, block_of_page, example, write_application
-from sidecar_routes import KEYRING, KEYRING_SECRET, REPLICAS, ROUTES, Kustomize, LibraryChart
+from sidecar_routes import KEYRING, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, Kustomize, LibraryChart
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
@@ -29,6 +30,7 @@ LEDGER_HOST = "10.2.0.1"  # the test's own end of its link to the control plane
 SERVE = "touch /tmp/ready; busybox httpd -p 8080 -h /tmp\n"
 MEMBERS_COMMAND = re.search(r"`kubectl (exec .* serf members)`", PAGE)[1].split()
 JOIN_RETRY_S = 30
+SEED_WAIT_S = 90  # longer than a seed node waits for the others before it becomes ready alone
 
 
 def container(script, **variables):
@@ -80,6 +82,7 @@ class RealApplication:
     def __init__(self, namespace, route, ledger, directory):
         self.namespace, self.route, self.directory = namespace, route, directory
         self.container = container(SERVE + APPLICATION.read_text("utf-8"), LEDGER=ledger.address)
+        self.container["env"].append({"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}})
 
     def set_secret(self, name, data):
         set_secret(self.namespace, name, data)
@@ -131,6 +134,117 @@ def lives(request, kubernetes, tmp_path_factory):
 @pytest.mark.parametrize("route", ROUTES)
 def test_the_life_of_a_key_loses_no_event_and_never_runs_the_job_twice(lives, route, record_property):
     record_property("the key's life had", lives[route].result())
+
+
+@pytest.fixture
+def ledger(kubernetes):
+    with Ledger(LEDGER_HOST) as started:
+        yield started
+
+
+def life_in(namespace, route, ledger, directory):
+    return KeyLife(RealApplication(namespace, route, ledger, directory), ledger, directory)
+
+
+def delete_workload(namespace):
+    """Waits for the pods, which need the ledger in order to stop."""
+    namespace.must("delete", WORKLOAD, "--cascade=foreground")
+
+
+@pytest.mark.parametrize("route", ROUTES)
+def test_the_cron_job_rotates_the_key_without_a_rollout(namespaces, ledger, tmp_path, route):
+    namespace = namespaces(f"rotation-{route.__name__.lower()}", selector=PODS)
+    life = life_in(namespace, route, ledger, tmp_path)
+    life.start_encrypted("OLD")
+    pods = namespace.wait_one_cluster()
+    assert set(namespace.members(min(pods))) == set(pods)
+
+    application = route(tmp_path, life.application.container, KEYRING)
+    application.add_rotation(ROTATION.read_text("utf-8").replace("rotate-key ", "rotate-key -settle=3s -wait=3s "))
+    application.deploy(namespace)
+    namespace.must(*re.search(r"\$ kubectl (create job .*)", PAGE)[1].split())
+    namespace.must("wait", "--for=condition=complete", "job/rotate-now", "--timeout=150s")
+    assert "failed" not in namespace.get("job", "rotate-now")["status"]
+    assert namespace.wait_one_cluster() == pods
+    life.keys["NEW"], = namespace.keys(KEYRING_SECRET, "keyring.json")
+    assert life.keys["NEW"] != life.keys["OLD"]
+    life.check_keys("NEW")
+    life.application.replace_pod()
+    ledger.check(namespace.pods())
+    delete_workload(namespace)
+
+
+def test_a_drain_needs_the_documented_flag_and_loses_nothing(namespaces, ledger, tmp_path, request):
+    namespace = namespaces("drain", selector=PODS)
+    life = life_in(namespace, Kustomize, ledger, tmp_path)
+    life.start_encrypted("OLD")
+    name, pod = namespace.pods().popitem()
+    node = pod["spec"]["nodeName"]
+    request.addfinalizer(lambda: namespace.must("uncordon", node))
+    drain = ("drain", node, f"--pod-selector={PODS}")
+    assert "cannot delete Pods with local storage" in namespace.kubectl(*drain).stderr
+    namespace.must(*drain, re.search(r"`kubectl drain` needs `(.*?)`", PAGE)[1])
+    namespace.wait_rolled_out(WORKLOAD)
+    assert name not in namespace.pods()
+    life.check()
+    life.check_keys("OLD")
+    delete_workload(namespace)
+
+
+@pytest.mark.slow
+def test_the_readiness_probe_stops_a_rollout_with_a_wrong_key_until_the_secret_is_repaired(namespaces, tmp_path):
+    namespace = namespaces("wrong-key", selector=PODS)
+    right, wrong = ({"keyring.json": json.dumps([new_key()])} for _ in range(2))
+    set_secret(namespace, KEYRING_SECRET, right)
+    application = Kustomize(tmp_path, SERVER, KEYRING)
+    application.extend(**example("kustomization.yaml: a readiness probe"))
+    application.deploy(namespace)
+    namespace.wait_rolled_out(WORKLOAD)
+    old = set(namespace.wait_one_cluster())
+
+    set_secret(namespace, KEYRING_SECRET, wrong)
+    namespace.must("rollout", "restart", WORKLOAD)
+    new, = wait_until(lambda: set(namespace.pods()) - old, "the rollout starts a pod")
+    namespace.must("wait", "--for=jsonpath={.status.phase}=Running", f"pod/{new}", "--timeout=150s")
+    time.sleep(SEED_WAIT_S)
+    assert set(namespace.pods()) == {*old, new}
+    assert namespace.get(WORKLOAD)["status"]["readyReplicas"] == REPLICAS
+
+    set_secret(namespace, KEYRING_SECRET, right)
+    namespace.must("delete", "pod", new)
+    namespace.wait_rolled_out(WORKLOAD)
+    assert old.isdisjoint(namespace.wait_one_cluster())
+
+
+def test_the_recipe_for_the_host_network_joins_the_pods_and_keeps_the_key_from_the_node(namespaces, kubernetes, tmp_path):
+    namespace = namespaces("host-network", standard="privileged", selector=PODS)
+    key, node = new_key(), kubernetes.nodes[0]
+    set_secret(namespace, KEYRING_SECRET, {"keyring.json": json.dumps([key])})
+    application = Kustomize(tmp_path, SERVER, KEYRING)
+    application.use_host_network()
+
+    def deploy():
+        """Returns whether a command on the node gets the key, and where the API and the web UI listen."""
+        application.deploy(namespace)
+        namespace.wait_rolled_out("daemonset/shop")
+        return (key in kubernetes.run_on(node, "sh", "-c", f"{OURS.path} keys -list || true"),
+                set(re.findall(r"\S+:737[34]\b", kubernetes.run_on(node, "ss", "--listening", "--tcp", "--numeric"))))
+    assert deploy() == (True, {"127.0.0.1:7373", "*:7374"})
+    application.extend(**example("kustomization.yaml: the host network"))
+    assert deploy() == (False, {"127.0.0.1:7374"})
+
+    pod = min(namespace.wait_one_cluster())
+    assert namespace.must("exec", pod, "--container=shop", "--", "stat", "-c", "%a %u", "/run/serf/rpc.sock") == "600 7946\n"
+    namespace.must("exec", pod, "--container=shop", "--", "serf", "event", "through-the-socket")
+    wait_received(namespace, "through-the-socket")
+    namespace.must("delete", "daemonset/shop", "--cascade=foreground")  # A drain would refuse its pods.
+
+
+@pytest.mark.slow
+def test_with_a_spare_key_one_rollout_rotates_the_key_or_restores_the_previous_one(namespaces, ledger, tmp_path):
+    namespace = namespaces("spare-key", selector=PODS)
+    life_in(namespace, Kustomize, ledger, tmp_path).run_with_spare_key()
+    delete_workload(namespace)
 
 
 def test_no_pod_starts_without_a_key_and_a_job_joins_with_it(namespaces, tmp_path):

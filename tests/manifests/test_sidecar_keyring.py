@@ -10,15 +10,15 @@ import subprocess
 
 import pytest
 
-from agents import OURS, REPOSITORY, BackgroundCommand
+from agents import OURS, REPOSITORY, BackgroundCommand, wait_until
 from chart import HELMS
 from key_life import KeyLife, new_key
 from kube_objects import HTTP_PORT, agent_of, workload
 from ledger import APPLICATION, Ledger
 from manifests import must, parse, pod_of, problems, require_tools, tool
 from sidecar import KINDS, block_of_page, example, user_workload, variables_of, write_application
-from sidecar_routes import (KEYRING, KEYRING_SECRET, REPLICAS, ROUTES, VARIABLE, VARIABLE_SECRET, Kustomize, LibraryChart,
-                            ThirdPartyChart)
+from sidecar_routes import (KEYRING, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, VARIABLE, VARIABLE_SECRET, Kustomize,
+                            LibraryChart, ThirdPartyChart)
 
 COMPONENTS = example(f"kustomization.yaml: {KEYRING}")["components"]
 SINGLE_KEY = {VARIABLE_SECRET: {"SERF_AGENT_ENCRYPT_KEY": new_key()}}
@@ -127,6 +127,30 @@ def test_the_keyring_takes_at_most_four_more_lines():
     assert sum(block_of_page(f"{name}: {KEYRING}").count("\n") for name in ("values.yaml", "templates/deployment.yaml")) <= 4
 
 
+@pytest.mark.parametrize("route", ROUTES)
+def test_the_rotation_job_is_a_member_with_the_keyring_and_without_services(tmp_path, route):
+    application = route(tmp_path, key=KEYRING)
+    application.add_rotation(ROTATION.read_text("utf-8"))
+    objects = application.objects()
+    assert problems(objects) == []
+    job, = (item for item in objects if item["kind"] == "CronJob")
+    check_keyring(job)
+    assert pod_of(job)["metadata"] == {"labels": {"cserf/cluster": "shop"}}
+    assert pod_of(job)["spec"]["containers"][0]["image"] == pod_of(job)["spec"]["initContainers"][0]["image"]
+
+
+@pytest.mark.parametrize("recipe", ["a readiness probe", "the host network"])
+def test_the_library_chart_takes_the_agent_s_part_of_a_patch_as_values(tmp_path, recipe):
+    patch, = parse(example(f"kustomization.yaml: {recipe}")["patches"][0]["patch"])
+    fields, = pod_of(patch)["spec"]["initContainers"]
+    chart = LibraryChart(tmp_path, key=KEYRING)
+    chart.values["cserf-sidecar"].update(extraEnv=fields.get("env", []), container={
+        name: value for name, value in fields.items() if name not in ("name", "env")})
+    agent = agent_of(chart.objects())
+    for name, value in fields.items():
+        assert all(entry in agent[name] for entry in value) if isinstance(value, list) else agent[name] == value
+
+
 # --- real agents ---
 
 
@@ -212,12 +236,31 @@ def test_an_agent_does_not_start_from_a_secret_without_a_key(cluster, tmp_path, 
     assert "Encrypted: true" in application.prepare_agent().start().log()
 
 
-@pytest.mark.parametrize("route", [Kustomize, *(pytest.param(route, marks=pytest.mark.slow)
-                                                for route in (LibraryChart, ThirdPartyChart))])
-def test_the_life_of_a_key_loses_no_event_and_never_runs_the_job_twice(cluster, tmp_path, route, record_property):
-    require_tools("promtool")
+@pytest.fixture
+def ledger(cluster):
     if not shutil.which("busybox"):
         pytest.skip("busybox is not installed; run: tools/install-packages install-test")
-    ledger = cluster.cleanup.enter_context(Ledger("127.0.0.1"))
+    return cluster.cleanup.enter_context(Ledger("127.0.0.1"))
+
+
+@pytest.mark.parametrize("route", [Kustomize, *(pytest.param(route, marks=pytest.mark.slow)
+                                                for route in (LibraryChart, ThirdPartyChart))])
+def test_the_life_of_a_key_loses_no_event_and_never_runs_the_job_twice(cluster, ledger, tmp_path, route, record_property):
+    require_tools("promtool")
     KeyLife(EmulatedApplication(cluster, route, ledger), ledger, tmp_path).run()
     record_property("the key's life had", ledger.summary())
+
+
+def test_the_ledger_records_a_stream_that_ends_while_its_pod_runs(cluster, ledger, tmp_path):
+    application = EmulatedApplication(cluster, Kustomize, ledger)
+    KeyLife(application, ledger, tmp_path).start_encrypted("OLD")
+    assert not ledger.stream_ends
+    agent, process = application.pods[0]
+    agent.kill()
+    wait_until(lambda: agent.name in ledger.stream_ends, "the ledger notices")
+    assert set(ledger.stream_ends) == {agent.name}
+    assert "while the pod was running" in ledger.streams_of([agent.name])[agent.name]
+    with ledger.lock:  # Otherwise the pod would wait for the events that it has missed.
+        ledger.stopping.add(agent.name)
+        ledger.due.clear()
+    process.stop()

@@ -7,6 +7,7 @@ import pytest
 
 from chart import HELMS
 from manifests import must, parse, problems, require_tools
+from manual import sections
 from sidecar import PAGE
 from sidecar_routes import ROUTES, Kustomize, LibraryChart
 
@@ -58,4 +59,6 @@ def test_a_release_can_limit_the_policies_to_its_own_pods_and_still_admit_the_wh
 def test_every_route_of_the_guide_ends_with_a_look_at_the_members():
     routes = re.findall(r"(?ms)^#+ (?:Add the sidecar with \w+|A \w+ that you cannot edit)\n(.*?)\n\n(?=##)", PAGE)
     endings = [text.rpartition("\n\n")[2] for text in routes]
-    assert len(endings) == 4 and all("-- serf members`" in text and "(#network-policies)" in text for text in endings)
+    assert len(endings) == 4 and all("(#check-the-cluster)" in text for text in endings)
+    check = sections("sidecar.md")["Check the cluster"]
+    assert "-- serf members`" in check and "(#network-policies)" in check

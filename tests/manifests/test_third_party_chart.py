@@ -11,8 +11,8 @@ from manifests import must, parse, pod_of, problems
 from sidecar import LIBRARY, block_of_page, example, services_of, third_party_chart, variables_of, with_values
 
 VALUES, SERVICE = "values.yaml: a third party's chart", "service.yaml: a third party's chart"
-# What the manual leaves out for brevity. A pod's host name is its name, and the image has the same group.
-OMITTED_VARIABLES = {"SERF_AGENT_NODE_NAME", "SERF_AGENT_TAG_NODE", "SERF_AGENT_TAG_ZONE", "CSERF_NAMESPACE"}
+# What the manual leaves out for brevity. The image has the same group.
+OMITTED_VARIABLES = {"SERF_AGENT_TAG_NODE", "SERF_AGENT_TAG_ZONE", "CSERF_NAMESPACE"}
 OMITTED_FIELDS = ("/imagePullPolicy", "/ports/serf-tcp/", "/ports/serf-udp/", "/ports/serf-http/protocol",
                   "/securityContext/runAsGroup")
 

@@ -9,6 +9,7 @@ It runs on an `application` whose pods are real or emulated, and which has these
     serf(*words)                        returns the output of a command in one of the pods"""
 
 import base64
+import collections
 import json
 import os
 import re
@@ -49,7 +50,7 @@ def reports_stale_source(address):
 class KeyLife:
     def __init__(self, application, ledger, directory):
         self.application, self.ledger, self.directory = application, ledger, directory
-        self.keys = {"OLD": new_key(), "NEW": new_key()}
+        self.keys = collections.defaultdict(new_key)  # by their names in the manual
 
     def run(self):
         self.step(self.application.deploy, None, {})
@@ -57,6 +58,23 @@ class KeyLife:
         self.rotate()
         self.restore_old_secret()
         self.move_to_variable_and_back()
+
+    def start_encrypted(self, name):
+        self.set_keyring(name)
+        self.application.deploy(KEYRING, {})
+        self.check()
+
+    def run_with_spare_key(self):
+        """Rolls out each version of the Secret, and then restores the previous one."""
+        versions = [json.loads(names) for names in
+                    re.findall(r"(?m)^\| [A-Z].* \| `(\[.*\])` \|$", sections("kubernetes.md")["Encryption"])]
+        assert len({names[0] for names in versions}) == len(versions) == 3
+        self.start_encrypted(versions[0][0])
+        for names in (*versions, versions[-2]):
+            self.step(self.set_keyring, *names)
+            self.application.restart()
+            self.check()
+            self.check_keys(*names)
 
     def step(self, action, *arguments):
         """Takes a step, and then replaces a pod, as an eviction might at any time."""
@@ -72,9 +90,9 @@ class KeyLife:
         self.ledger.check(pods)
         assert not any(map(reports_stale_source, pods.values()))
 
-    def check_only_key(self, name):
+    def check_keys(self, *names):
         listed = self.application.serf("keys", "-list")
-        assert re.findall(r"(\S+=) +\[(\d+)/", listed) == [(self.keys[name], str(REPLICAS))], listed
+        assert dict(re.findall(r"(\S+=) +\[(\d+)/", listed)) == {self.keys[name]: str(REPLICAS) for name in names}, listed
 
     def set_keyring(self, *names):
         self.application.set_secret(KEYRING_SECRET, {"keyring.json": json.dumps([self.keys[name] for name in names])})
@@ -87,13 +105,13 @@ class KeyLife:
         self.step(self.application.deploy, None, {})
         for settings in steps:
             self.step(self.application.deploy, KEYRING, settings)
-        self.check_only_key("OLD")
+        self.check_keys("OLD")
 
     def rotate(self):
         for names in steps_of("kubernetes.md", "Encryption"):
             self.step(self.set_keyring, *json.loads(names.strip("`")))
             self.step(self.application.restart)
-        self.check_only_key("NEW")
+        self.check_keys("NEW")
 
     def set_keyring_and_wait(self, name, is_stale):
         pods = self.application.addresses()
@@ -113,8 +131,8 @@ class KeyLife:
         self.step(self.application.set_secret, VARIABLE_SECRET, {"SERF_AGENT_ENCRYPT_KEY": self.keys["NEW"]})
         self.step(self.application.deploy, VARIABLE, {})
         self.step(self.application.delete_secret, KEYRING_SECRET)
-        self.check_only_key("NEW")
+        self.check_keys("NEW")
         self.step(self.set_keyring, "NEW")
         self.step(self.application.deploy, KEYRING, {})
         self.step(self.application.delete_secret, VARIABLE_SECRET)
-        self.check_only_key("NEW")
+        self.check_keys("NEW")

@@ -1,11 +1,14 @@
 """Keeps track of the events and the job of the pods that run ledger_application.sh.
 
 A pod is listening from the first event that it receives until it reports that it is stopping. An event is due at every pod
-that is listening when it is sent. A stopping pod waits for the events that are still due."""
+that is listening when it is sent. A stopping pod waits for the events that are still due.
+
+The application never reconnects, so the ledger records when each stream ends, to tell a broken stream from a lost event."""
 
 import collections
 import json
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -23,10 +26,15 @@ class Report(BaseHTTPRequestHandler):
 
     def do_POST(self):
         """The body is the stream of /v1/watch, and ends with the pod."""
-        for line in self.rfile:
-            if line.startswith(b'data: {"event":"user"'):
-                with self.server.lock:
-                    self.server.record(self.path[1:], "received", json.loads(line.removeprefix(b"data: "))["payload"])
+        pod = self.path[1:]
+        try:
+            for line in self.rfile:
+                if line.startswith(b'data: {"event":"user"'):
+                    with self.server.lock:
+                        self.server.record(pod, "received", json.loads(line.removeprefix(b"data: "))["payload"])
+        finally:
+            with self.server.lock:
+                self.server.record(pod, "stream-ended")
 
 
 class Ledger(ThreadingHTTPServer):
@@ -40,6 +48,7 @@ class Ledger(ThreadingHTTPServer):
         self.senders = []  # by the event's number
         self.due, self.received = set(), collections.Counter()  # of (pod, number)
         self.listening, self.stopping = set(), set()
+        self.stream_ends = {}  # {pod: when its stream ended}
         self.runners, self.job_starts, self.overlaps = set(), 0, []
 
     def __enter__(self):
@@ -62,6 +71,9 @@ class Ledger(ThreadingHTTPServer):
         if report == "received":
             self.listening.add(pod)
             self.received[pod, int(number)] += 1
+        elif report == "stream-ended":
+            state = "stopping" if pod in self.stopping else "running"
+            self.stream_ends[pod] = f"ended at {time.strftime('%T')}, before event {len(self.senders)}, while the pod was {state}"
         elif report == "job-started":
             self.overlaps += [(pod, other) for other in self.runners]
             self.runners.add(pod)
@@ -73,6 +85,9 @@ class Ledger(ThreadingHTTPServer):
     def missing(self):
         return self.due - self.received.keys()
 
+    def streams_of(self, pods):
+        return {pod: self.stream_ends.get(pod, "has not ended") for pod in pods}
+
     def _wait(self, condition, what):
         def locked():
             with self.lock:
@@ -82,14 +97,14 @@ class Ledger(ThreadingHTTPServer):
     def check(self, pods):
         """Each of these pods gets a new event to all the others, one of them runs the job, and nothing has gone wrong so far."""
         pods = set(pods)
-        self._wait(lambda: (pods <= self.listening, pods - self.listening), "every pod is listening")
+        self._wait(lambda: (pods <= self.listening, self.streams_of(pods - self.listening)), "every pod is listening")
         first = len(self.senders)
         self._wait(lambda: pods <= set(self.senders[first:]), f"each of {pods} sends an event")
         end = len(self.senders)
 
         def delivered():
             lost = sorted((number, self.senders[number], pod) for pod, number in self.missing() if number < end)
-            return not lost, lost
+            return not lost, f"{lost}, with the streams {self.streams_of(pod for _, _, pod in lost)}"
         self._wait(delivered, "no (event, sender, receiver) is missing")
         self._wait(lambda: self.runners & pods, "a pod runs the job")
         with self.lock:

@@ -5,12 +5,14 @@ import re
 import tempfile
 from pathlib import Path
 
+from agents import REPOSITORY
 from manifests import must, parse, pod_of
 from sidecar import PAGE, application_chart, block_of_page, example, third_party_chart, write_application
 
 REPLICAS = 3
 KEYRING, VARIABLE = "a keyring", "encryption"  # as in the titles of the recipes
 KEYRING_SECRET, VARIABLE_SECRET = "shop-serf-sidecar-keyring", "shop-serf-sidecar-secrets"
+ROTATION = REPOSITORY / "examples/sidecar-key-rotation.yaml"
 # {direction: (its component, its values)}
 POLICIES = {direction: (component, parse(values)[0])
             for direction, component, values in re.findall(r"(?m)^\| (\w+gress) \| `(.*?)` \| `(.*?)` \|$", PAGE)}
@@ -29,7 +31,8 @@ def replace_in(path, old, new):
 
 class Route:
     """The Deployment `shop` in the cluster `shop`. `key` is KEYRING, VARIABLE or None, and `allowed` has the directions
-    in which a policy allows gossip. Each route can return its `objects`, and `deploy` them to a real namespace."""
+    in which a policy allows gossip. Each route can return its `objects`, and `deploy` them to a real namespace.
+    `add_rotation` adds the text of ROTATION in the way that the page describes for the route."""
 
     def __init__(self, directory, container=None, key=None, settings=(), allowed=()):
         self.directory = Path(tempfile.mkdtemp(dir=directory))
@@ -47,6 +50,26 @@ class Kustomize(Route):
         generator["literals"] = list(map("=".join, as_variables(settings).items()))
         self.path = write_application(self.directory / "shop", "shop", [item], components=components,
                                       configMapGenerator=[generator] if settings else [])
+
+    def extend(self, **lists):
+        """Appends to lists of the kustomization."""
+        path = self.path / "kustomization.yaml"
+        content = json.loads(path.read_text("utf-8"))
+        for field, entries in lists.items():
+            content.setdefault(field, []).extend(entries)
+        path.write_text(json.dumps(content), "utf-8")
+
+    def add_rotation(self, text):
+        (self.path / ROTATION.name).write_text(text, "utf-8")
+        self.extend(resources=[ROTATION.name])
+
+    def use_host_network(self):
+        """Makes the workload a DaemonSet with hostNetwork."""
+        path = self.path / "deployment.yaml"
+        item = {**json.loads(path.read_text("utf-8")), "kind": "DaemonSet"}
+        del item["spec"]["replicas"]
+        pod_of(item)["spec"]["hostNetwork"] = True
+        path.write_text(json.dumps(item), "utf-8")
 
     def objects(self):
         return parse(must("kubectl", "kustomize", self.path))
@@ -84,11 +107,18 @@ class LibraryChart(Chart):
         for direction in allowed:
             self.values["cserf-sidecar"].setdefault("networkPolicy", {}).update(POLICIES[direction][1]["networkPolicy"])
 
+    def add_rotation(self, text):
+        name = f"templates/{ROTATION.name}"
+        (self.path / name).write_text(text + block_of_page(name), "utf-8")
+
 
 class ThirdPartyChart(Chart):
+    """As some charts do, it gives all pods the same host name."""
+
     def write(self, container, key, settings, allowed):
         self.path = third_party_chart(self.directory, container)
         replace_in(self.path / "templates/deployment.yaml", "replicas: 2", f"replicas: {REPLICAS}")
+        replace_in(self.path / "templates/deployment.yaml", "\n    spec:\n", "\n    spec:\n      hostname: shop\n")
         self.values = example("values.yaml: a third party's chart")
         agent, = self.values["extraInitContainers"]
         agent["env"] += [{"name": name, "value": value} for name, value in as_variables(settings).items()]
@@ -104,6 +134,14 @@ class ThirdPartyChart(Chart):
             policy = example("networkpolicy.yaml: a third party's chart")
             policy["spec"]["policyTypes"] = [each for each in policy["spec"]["policyTypes"] if each in allowed]
             self.others.append(policy)
+
+    def add_rotation(self, text):
+        self.others += parse(text)
+        agent, = self.values["extraInitContainers"]
+        variables = [entry for entry in agent["env"] if entry["name"] != "SERF_AGENT_SERVICES"]
+        pod = pod_of(self.others[-1])
+        pod["metadata"] = {"labels": self.values["podLabels"]}
+        pod["spec"].update(initContainers=[{**agent, "env": variables}], volumes=self.values["extraVolumes"])
 
 
 ROUTES = (Kustomize, LibraryChart, ThirdPartyChart)

@@ -1,0 +1,54 @@
+# Rotates the key of the cluster `shop` on the first of each month, without restarting a pod. It rewrites the keyring's
+# Secret, which no other tool may manage. If a run fails, the next one resumes it. docs/sidecar.md is the manual.
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: shop-key-rotation}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: shop-key-rotation}
+rules:
+  - {apiGroups: [""], resources: [secrets], resourceNames: [shop-serf-sidecar-keyring], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: shop-key-rotation}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: shop-key-rotation}
+subjects:
+  - {kind: ServiceAccount, name: shop-key-rotation}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: shop-key-rotation
+  labels:
+    cserf/sidecar: "true"
+spec:
+  schedule: "0 3 1 * *"
+  concurrencyPolicy: Forbid
+  startingDeadlineSeconds: 3600
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      activeDeadlineSeconds: 3600
+      template:
+        spec:
+          restartPolicy: Never
+          serviceAccountName: shop-key-rotation
+          containers:
+            - name: rotate
+              image: cserf:0.14.0
+              # This container starts before its agent has joined. If the agent has a token, set SERF_RPC_AUTH here.
+              command:
+                - /bin/sh
+                - -c
+                - serf wait -alive=2 -timeout=2m && exec serf rotate-key -secret=shop-serf-sidecar-keyring
+              securityContext:
+                runAsNonRoot: true
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+                seccompProfile: {type: RuntimeDefault}
+              resources:
+                requests: {cpu: 10m, memory: 16Mi}
+                limits: {cpu: 250m, memory: 64Mi}
