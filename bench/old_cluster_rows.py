@@ -27,12 +27,12 @@ class Figures(NamedTuple):
     seconds: float | None
 
 
-def age(seeds: list[Agent], failing: Agent, is_ours: bool) -> None:
+def age(seeds: list[Agent], failing: Agent, is_full: bool) -> None:
     failing.kill()
     wait_until(lambda: all(seed.statuses().get(failing.name) == "failed" for seed in seeds), "the failure is known")
-    if is_ours:
+    if is_full:
         past.send_events(seeds[0], past.EVICTED_IDS, size=0)
-    past.send_events(seeds[0], past.WINDOW if is_ours else SERF_WINDOW)
+    past.send_events(seeds[0], past.WINDOW if is_full else SERF_WINDOW)
     past.wait_for_broadcasts(seeds, DRAIN_SECONDS)
 
 
@@ -56,7 +56,8 @@ def scale_up(seeds: list[Agent], newcomers: list[Agent], duration: float) -> flo
     return seconds if agreed else None
 
 
-def measure(bench: Any, program: Any) -> Figures:
+def measure(bench: Any, program: Any, like_serf: bool = False) -> Figures:
+    """With `like_serf`, cserf gets only as many events as Serf can remember."""
     is_ours = program is bench.programs[0]
     with contextlib.ExitStack() as stack:
         def member(name: str, *flags: str) -> Agent:
@@ -68,7 +69,7 @@ def measure(bench: Any, program: Any) -> Figures:
         for number in range(SEEDS + 1):
             seeds.append(member(f"old-{number}", *(f"-join={seed.address}" for seed in seeds)).start())
         failing = seeds.pop()
-        age(seeds, failing, is_ours)
+        age(seeds, failing, is_ours and not like_serf)
         busy = busy_memory(seeds)
         past.let_events_age(seeds)
         for seed in seeds:
@@ -92,3 +93,5 @@ def old_cluster_rows(bench: Any) -> Iterator[Row]:
     yield Row(f"{what}: until all know all", ours.seconds or cutoff, reference.seconds or cutoff, "s", ratio=1,
               ours_cut=ours.seconds is None, reference_cut=reference.seconds is None)
     yield Row(f"{what}: traffic per newcomer in {cutoff:g} s", ours.traffic_mb, reference.traffic_mb, "MB")
+    equal = measure(bench, bench.programs[0], like_serf=True)
+    yield Row(f"{what}: traffic per newcomer, both with {SERF_WINDOW} events", equal.traffic_mb, reference.traffic_mb, "MB")

@@ -35,6 +35,7 @@ from traffic import (PEER_PORT, Traffic, address_of, exchange, exchange_of, exch
                      handshake)
 
 SETTLE_SECONDS = 1
+COALESCE_SECONDS = 8       # until an agent has handled the coalesced event of many joins
 START_SECONDS = 15
 JOIN_SECONDS = 20          # for an agent to log the members of one push/pull
 CHUNK = 10_000             # members in one push/pull
@@ -306,17 +307,17 @@ def packet_rows(bench):
                   reference, "s", ratio=ratio, note="; ".join(notes))
 
 
-def growth_per_member(bench, program, marks):
+def growth_per_member(bench, program, marks, tagged=False):
     """{members: bytes for each} after push/pulls of CHUNK members have told of so many, and what
     went wrong before the last mark, or ""."""
     agent, reader = agent_with_reader(bench, program)
     before, growth = memory(agent.process.pid)["Anonymous"], {}
     try:
         for first in range(0, max(marks), CHUNK):
-            exchange(agent, exchange_of(first, CHUNK))
+            exchange(agent, exchange_of(first, CHUNK, tagged))
             wait_known(reader, 1 + first + CHUNK)
             if first + CHUNK in marks:
-                time.sleep(SETTLE_SECONDS)
+                time.sleep(COALESCE_SECONDS if tagged else SETTLE_SECONDS)
                 grown = memory(agent.process.pid)["Anonymous"] - before
                 growth[first + CHUNK] = grown / (first + CHUNK)
         return growth, ""
@@ -339,6 +340,16 @@ def member_rows(bench):
         yield Row(f"bytes added per known member, at {mark:,}", ours[mark],
                   reference.get(mark, reference[CHUNK]), "B", ratio=1 / 5,
                   note="" if mark in reference else f"the reference's at {CHUNK:,}: {problem}")
+
+
+def tagged_member_rows(bench):
+    with Traffic("peers", PEER_PORT):
+        (ours, our_problem), (reference, problem) = [growth_per_member(bench, program, (CHUNK,), tagged=True)
+                                                     for program in bench.programs]
+    if our_problem:
+        raise TimeoutError(our_problem)
+    yield Row(f"bytes added per member with three services and 450 bytes of tags, at {CHUNK:,}", ours[CHUNK],
+              reference.get(CHUNK), "B", note=problem)
 
 
 def merge_rows(bench):
@@ -591,6 +602,7 @@ SCENARIOS = {
     "start": start_rows,
     "merge": merge_rows,
     "members": member_rows,
+    "tagged": tagged_member_rows,
     "packets": packet_rows,
     "burst": burst_rows,
     "snapshot": snapshot_rows,

@@ -48,8 +48,16 @@ def address_of(number):
     return f"127.{16 + (number >> 16)}.{number >> 8 & 255}.{number & 255}"
 
 
-def node(number):
-    return protocol.node_state(f"member-{number:06}", address_of(number), port=PEER_PORT)
+def pod_tags(number):
+    """Returns about 450 bytes of encoded tags: three services, and labels that differ between members."""
+    tags = {f"svc:{name}": "8080:passing" for name in ("web", "api", "admin")}
+    tags.update({f"label-{index}": f"{number:029}" for index in range(10)})
+    return b"\xff" + protocol.pack(tags)
+
+
+def node(number, tagged=False):
+    return protocol.node_state(f"member-{number:06}", address_of(number), port=PEER_PORT,
+                               meta=pod_tags(number) if tagged else protocol.EMPTY_TAGS)
 
 
 def source_node(number):
@@ -57,9 +65,9 @@ def source_node(number):
 
 
 @lru_cache(maxsize=None)
-def exchange_of(first, count):
+def exchange_of(first, count, tagged=False):
     """The push/pull, compressed as every peer does by default, of a peer that knows these."""
-    nodes = [node(number) for number in range(first, first + count)]
+    nodes = [node(number, tagged) for number in range(first, first + count)]
     state = protocol.serf_state(statuses={state["Name"]: 1 for state in nodes})
     return protocol.compress(protocol.push_pull(nodes, state))
 

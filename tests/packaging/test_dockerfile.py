@@ -11,10 +11,12 @@ import subprocess
 import urllib.request
 
 import pytest
+import yaml
 
 from agents import REPOSITORY, wait_until
 from containers import LIMITS, TIGHT, podman, require_image, require_runtime, version
 from hardening import check_link
+from manual import code_block
 from release_archive import ARCHIVE_NAME
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
@@ -82,6 +84,23 @@ def test_compose_up_builds_the_image_and_serves_a_cluster_of_five_on_localhost(c
     compose("stop")
     compose("start")
     wait_for_five_members("the cluster has formed again")
+
+
+def test_the_manual_pairs_an_application_with_an_agent_that_requires_the_token(compose, tmp_path, request, monkeypatch):
+    project = yaml.safe_load(code_block("containers.md", "compose.yaml: an application"))
+    project["services"]["shop"].update(image=IMAGE, entrypoint=["sleep", "9999"])
+    (tmp_path / "compose.yaml").write_text(json.dumps(project), "utf-8")
+    monkeypatch.setenv("SERF_TOKEN", "4f1c9a7e")
+    file = f"--file={tmp_path}/compose.yaml"
+    request.addfinalizer(lambda: compose(file, "down", "--timeout=1"))
+    compose(file, "up", "--detach")
+
+    def in_application(script):
+        return compose(file, "exec", "-T", "shop", "sh", "-c", f"{script} 2>&1 || true")
+    wait_until(lambda: " alive" in in_application("serf members"), "the command reaches the agent")
+    get = 'busybox wget -qO- --header "Authorization: Bearer {}" "http://$SERF_RPC_ADDR/v1/members"'
+    assert '"member_list":"usable"' in in_application(get.format("$SERF_RPC_AUTH"))
+    assert "401 Unauthorized" in in_application(get.format("wrong"))
 
 
 # --- the Dockerfiles ---
