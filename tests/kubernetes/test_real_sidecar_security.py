@@ -15,12 +15,12 @@ from agents import OURS, timeout_after, wait_until
 from containers import version
 from key_life import KeyLife, new_key
 from ledger import APPLICATION, Ledger
-from manifests import parse, require_tools
+from manifests import parse, pod_of, require_tools
 from real import cluster, policies
 from real.namespace import Namespace
 from real.reader import Reader
 from sidecar import PAGE, SELECTED, block_of_page, example, write_application
-from sidecar_routes import KEYRING, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, Kustomize, LibraryChart
+from sidecar_routes import KEYRING, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, VARIABLE_SECRET, Kustomize, LibraryChart
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
@@ -216,7 +216,15 @@ def test_the_readiness_probe_stops_a_rollout_with_a_wrong_key_until_the_secret_i
     assert old.isdisjoint(namespace.wait_one_cluster())
 
 
-def test_the_recipe_for_the_host_network_joins_the_pods_and_keeps_the_key_from_the_node(namespaces, kubernetes, tmp_path):
+def host_network_patch_without_socket():
+    patch, = parse(example("kustomization.yaml: the host network")["patches"][0]["patch"])
+    spec = pod_of(patch)["spec"]
+    variables = [entry for entry in spec["initContainers"][0]["env"] if entry["name"] == "SERF_AGENT_HTTP_ADDR"]
+    pod_of(patch)["spec"] = {"dnsPolicy": spec["dnsPolicy"], "initContainers": [{"name": "serf", "env": variables}]}
+    return patch
+
+
+def test_the_recipes_for_the_host_network_join_the_pods_and_keep_the_key_from_the_node(namespaces, kubernetes, tmp_path):
     namespace = namespaces("host-network", standard="privileged", selector=PODS)
     key, node = new_key(), kubernetes.nodes[0]
     set_secret(namespace, KEYRING_SECRET, {"keyring.json": json.dumps([key])})
@@ -237,6 +245,15 @@ def test_the_recipe_for_the_host_network_joins_the_pods_and_keeps_the_key_from_t
     assert namespace.must("exec", pod, "--container=shop", "--", "stat", "-c", "%a %u", "/run/serf/rpc.sock") == "600 7946\n"
     namespace.must("exec", pod, "--container=shop", "--", "serf", "event", "through-the-socket")
     wait_received(namespace, "through-the-socket")
+
+    token = new_key()
+    set_secret(namespace, VARIABLE_SECRET, {"SERF_AGENT_RPC_AUTH": token, "SERF_RPC_AUTH": token})
+    application = Kustomize(tmp_path, {**SERVER, "env": [{"name": "SERF_RPC_AUTH", "value": token}]}, KEYRING)
+    application.use_host_network()
+    application.extend(patches=[{"patch": json.dumps(host_network_patch_without_socket())}])
+    assert deploy() == (False, {"127.0.0.1:7373", "127.0.0.1:7374"})
+    namespace.must("exec", min(namespace.wait_one_cluster()), "--container=shop", "--", "serf", "event", "with-the-token")
+    wait_received(namespace, "with-the-token")
     namespace.must("delete", "daemonset/shop", "--cascade=foreground")  # A drain would refuse its pods.
 
 
