@@ -36,7 +36,7 @@ static bool is_read_only_outside_sandbox(const char *path)
 
 /* systemd gives the unit its own mount of its state directory, with the flags that the machine's mount
  * has at that moment. When the machine's becomes writable again, the unit's would stay read-only. */
-static void follow_remount(struct disk_fallback *fallback, const char *path)
+void disk_fallback_follow_remount(struct disk_fallback *fallback, const char *path)
 {
     if (!fallback->began_read_only || is_read_only_outside_sandbox(path))
         return;
@@ -76,7 +76,7 @@ bool disk_fallback_write(struct disk_fallback *fallback, const char *path, struc
 {
     assert(disk_fallback_is_on(fallback));
     BUFFER(reason, REASON_SIZE_MAX);
-    follow_remount(fallback, path);
+    disk_fallback_follow_remount(fallback, path);
     if (file_write(path, contents, mode, &reason)) {
         if (unlink(fallback->copy) == 0)
             advise("%s is up to date again", path);

@@ -32,6 +32,10 @@ struct disk_fallback {
 /* Returns the fallback for the file at `path`. It is turned off if `directory` is NULL or empty. */
 struct disk_fallback disk_fallback_make(const char *directory, const char *path);
 
+/* Makes the directory of `path` writable for a unit that has started on a read-only disk, once that
+ * disk is writable again. Call it before writing there, as disk_fallback_write does. */
+void disk_fallback_follow_remount(struct disk_fallback *fallback, const char *path);
+
 static inline bool disk_fallback_is_on(const struct disk_fallback *fallback)
 {
     return fallback->directory[0] != '\0';

@@ -113,11 +113,13 @@ static bool write_candidate(const struct rendered_file *file, const char *beside
     return good;
 }
 
-static bool check(const struct rendered_file *file, struct span contents, struct buffer *error)
+/* The disk is tried first even while the copy is in use, because it may have recovered, and the
+ * memory may be full. */
+static bool check(struct rendered_file *file, struct span contents, struct buffer *error)
 {
     bool has_fallback = disk_fallback_is_on(&file->fallback);
-    bool good =
-        write_candidate(file, current_path(file), contents, has_fallback ? IGNORED_ERROR : error);
+    disk_fallback_follow_remount(&file->fallback, file->path);
+    bool good = write_candidate(file, file->path, contents, has_fallback ? IGNORED_ERROR : error);
     if (!good && has_fallback)
         good = write_candidate(file, file->fallback.copy, contents, error);
     if (good && !run_shell(file, "-check", file->check, candidate_path, error))

@@ -211,6 +211,21 @@ TEST_F(memory_is_used_only_while_the_disk_fails, set_up, tear_down)
     assert_file("loaded", "abac");
 }
 
+TEST_F(a_disk_that_has_recovered_is_used_although_the_memory_is_full, set_up, tear_down)
+{
+    char candidate_in_memory[128];
+    snprintf(candidate_in_memory, sizeof candidate_in_memory, "%s/.web.cfg", test_directory);
+    expect_update("a", RENDERED_REPLACED, false);
+    failing_path = disk;
+    expect_update("b", RENDERED_REPLACED, true);
+    failing_path = test_directory;
+    expect_update("c", RENDERED_FAILED, true);
+    failing_path = candidate_in_memory;
+    expect_update("bad", RENDERED_FAILED, true);
+    expect_update("c", RENDERED_REPLACED, false);
+    assert_file("loaded", "abc");
+}
+
 TEST_F(without_a_file_on_the_disk_a_failed_write_is_an_error, set_up, tear_down)
 {
     failing_path = disk;
