@@ -77,6 +77,22 @@ def test_a_join_whose_port_is_as_intended_gets_no_warning(cluster):
     assert not any(agent.log_lines("reached only this member") for agent in cluster.agents)
 
 
+@pytest.mark.parametrize("seeds, warns", [
+    ("{own} {other}", False), ("{other}:8301 {own}", False), ("seeds", False), ("{own} un*resolved", False),
+    ("dual-stack", True), ("{own} {own}:8302", True),
+])
+def test_the_first_member_on_another_port_gets_no_warning_if_it_lists_other_machines(cluster, tmp_path, seeds, warns):
+    own, other, hosts = next_host(), next_host(), tmp_path / "hosts"
+    hosts.write_text(f"{own} seeds dual-stack\n{other} seeds\n::1 dual-stack\n")
+    addresses = seeds.format(own=own, other=other).split()
+    agent = cluster.prepare(OURS, "a", *(f"-retry-join={address}" for address in addresses), host=own, port=8301)
+    agent.launcher = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
+    agent.start()
+    agent.run("join", *addresses)
+    agent.terminate()
+    assert bool(agent.log_lines("reached only this member, because")) == warns
+
+
 @pytest.mark.parametrize("name, warns", [("web-2", True), ("web-1", False)])
 def test_leave_says_which_agent_it_stops_if_the_name_is_unknown(cluster, name, warns):
     agent = cluster.agent(OURS, "web-1", profile="local")

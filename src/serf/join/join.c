@@ -466,8 +466,28 @@ static void unlink_join(struct serf *serf, struct join *join)
     serf->joins.count--;
 }
 
+/* Returns whether a join that has reached only this member, at `own`, was also meant for another
+ * machine. A name such as localhost has one address per family for the same machine. */
+static bool lists_other_machines(const struct join *join, const struct contact *own)
+{
+    for (uint32_t i = 0; i < join->entry_count; i++)
+        if (join->entries[i].error)
+            return true;
+    for (uint32_t i = 0; i < join->contact_count; i++) {
+        const struct contact *other = &join->contacts[i];
+        if (other->state == CONTACT_DONE ||
+            endpoint_address_equal(&other->endpoint, &own->endpoint))
+            continue;
+        if (other->entry != own->entry ||
+            other->endpoint.address_size == own->endpoint.address_size)
+            return true;
+    }
+    return false;
+}
+
 /* As in Serf, an address without a port gets this member's own. The second agent on a machine
- * therefore joins itself, which looks like a success. */
+ * therefore joins itself, which looks like a success. So does the first member of a cluster on
+ * another port, but that is no mistake, and its seed nodes include other machines. */
 static void explain_implied_port(struct serf *serf, const struct join *join)
 {
     uint16_t port = serf->config.swim.bind_port;
@@ -481,6 +501,8 @@ static void explain_implied_port(struct serf *serf, const struct join *join)
             !join_address_read(span_text(text), 0, &address, IGNORED_ERROR) ||
             address.kind != RESOLVE_HOST || address.port != 0)
             continue;
+        if (lists_other_machines(join, &join->contacts[i]))
+            return;
         bool is_v6 = span_contains(address.name, ":");
         serf_log(serf, LOG_LEVEL_WARN,
                  "serf: The join reached only this member, because an address without a port gets "
