@@ -33,8 +33,8 @@ enum {
 struct lookup;
 
 struct dns_query {
-    struct resolver *resolver; /* NULL while the resolver is being freed */
-    struct lookup *lookup;     /* NULL if the lookup has already ended */
+    struct resolver_context *context;
+    struct lookup *lookup; /* NULL if the lookup has already ended */
 };
 
 /* The host that one SRV record points to. */
@@ -285,10 +285,7 @@ static void deliver_target(struct lookup *lookup)
 static struct lookup *dns_query_end(struct dns_query *dns_query, int status, int timeouts)
 {
     struct lookup *lookup = dns_query->lookup;
-    if (dns_query->resolver) {
-        dns_query->resolver->channel.query_count--;
-        dns_query->resolver->channel.first_is_slow |= timeouts > 0 && status != ARES_ETIMEOUT;
-    }
+    resolver_context_end_query(dns_query->context, timeouts > 0 && status != ARES_ETIMEOUT);
     free(dns_query);
     if (lookup)
         lookup->dns_query = NULL;
@@ -395,24 +392,28 @@ static int next_family(struct lookup *lookup)
 
 static void send_query(struct lookup *lookup, const char *name)
 {
-    struct resolver *resolver = lookup->resolver;
+    struct resolver_context *context;
     struct dns_query *dns_query = malloc(sizeof *dns_query);
     struct ares_addrinfo_hints hints = {.ai_socktype = SOCK_STREAM};
     if (!dns_query) {
         complete(lookup, ARES_ENOMEM);
         return;
     }
-    resolver_channel_skip_slow_server(&resolver->channel);
-    *dns_query = (struct dns_query){resolver, lookup};
+    int status = resolver_channel_begin_query(&lookup->resolver->channel, &context);
+    if (status != ARES_SUCCESS) {
+        free(dns_query);
+        complete(lookup, status);
+        return;
+    }
+    *dns_query = (struct dns_query){context, lookup};
     lookup->dns_query = dns_query;
-    resolver->channel.query_count++;
     if (lookup->is_service) {
-        ares_query(resolver->channel.ares, name, C_IN, T_SRV, on_records, dns_query);
+        ares_query(context->ares, name, C_IN, T_SRV, on_records, dns_query);
     } else {
         hints.ai_family = next_family(lookup);
-        ares_getaddrinfo(resolver->channel.ares, name, NULL, &hints, on_addresses, dns_query);
+        ares_getaddrinfo(context->ares, name, NULL, &hints, on_addresses, dns_query);
     }
-    resolver_channel_update(&resolver->channel);
+    resolver_context_update(context);
 }
 
 static void query_next_name(struct lookup *lookup)
@@ -626,10 +627,7 @@ struct resolver *resolver_new(struct loop *loop, const struct resolver_config *c
     struct resolver *resolver = calloc(1, sizeof *resolver);
     if (!resolver)
         return NULL;
-    if (!resolver_channel_init(&resolver->channel, loop, config)) {
-        free(resolver);
-        return NULL;
-    }
+    resolver_channel_init(&resolver->channel, loop, config);
     if (!resolver->channel.config.hosts_file)
         resolver->channel.config.hosts_file = HOSTS_FILE;
     return resolver;

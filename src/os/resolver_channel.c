@@ -4,12 +4,14 @@
 #include "resolver_channel.h"
 
 #include <assert.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/time.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "list.h"
 #include "resolver_timeout.h"
 #include "sockets.h"
 #include "time_units.h"
@@ -20,7 +22,8 @@
 
 enum {
     TRIES = 2,
-    DATAGRAM_SIZE_MAX = 1232, /* the EDNS payload size: fits the minimum IPv6 MTU of 1280 */
+    ADAPTIVE_VERSION = 0x012000, /* c-ares 1.32, the first that adapts its timeouts */
+    DATAGRAM_SIZE_MAX = 1232,    /* the EDNS payload size: fits the minimum IPv6 MTU of 1280 */
 };
 
 /* --- sockets --- */
@@ -92,46 +95,46 @@ static void set_sockets(ares_channel channel, struct resolver_settings *settings
 /* The loop's watch on one of c-ares's sockets. */
 struct ares_watch {
     struct ares_watch *next;
-    struct resolver_channel *channel;
+    struct resolver_context *context;
     struct loop_watch watch;
 };
 
-static void on_ready(void *context)
+static void on_ready(void *data)
 {
-    struct ares_watch *watch = context;
-    struct resolver_channel *channel = watch->channel;
+    struct ares_watch *watch = data;
+    struct resolver_context *context = watch->context;
     int descriptor = watch->watch.descriptor, ready = watch->watch.ready;
-    ares_process_fd(channel->ares, ready & LOOP_READ ? descriptor : ARES_SOCKET_BAD,
+    ares_process_fd(context->ares, ready & LOOP_READ ? descriptor : ARES_SOCKET_BAD,
                     ready & LOOP_WRITE ? descriptor : ARES_SOCKET_BAD);
-    resolver_channel_update(channel);
+    resolver_context_update(context);
 }
 
-static struct ares_watch *watch_new(struct resolver_channel *channel, int descriptor)
+static struct ares_watch *watch_new(struct resolver_context *context, int descriptor)
 {
     struct ares_watch *watch = calloc(1, sizeof *watch);
     if (!watch)
         return NULL;
-    watch->channel = channel;
-    if (!loop_watch_init(&watch->watch, channel->loop, descriptor, on_ready, watch)) {
+    watch->context = context;
+    if (!loop_watch_init(&watch->watch, context->channel->loop, descriptor, on_ready, watch)) {
         free(watch);
         return NULL;
     }
-    watch->next = channel->watches;
-    channel->watches = watch;
+    watch->next = context->watches;
+    context->watches = watch;
     return watch;
 }
 
 /* Called when c-ares changes the events that it waits for. If memory for a watch runs out, the
  * query times out. */
-static void on_socket_state(void *context, ares_socket_t descriptor, int readable, int writable)
+static void on_socket_state(void *data, ares_socket_t descriptor, int readable, int writable)
 {
-    struct resolver_channel *channel = context;
-    struct ares_watch **place = &channel->watches;
+    struct resolver_context *context = data;
+    struct ares_watch **place = &context->watches;
     while (*place && (*place)->watch.descriptor != descriptor)
         place = &(*place)->next;
     struct ares_watch *watch = *place;
     if (readable || writable) {
-        if (watch || (watch = watch_new(channel, descriptor)))
+        if (watch || (watch = watch_new(context, descriptor)))
             loop_watch_set(&watch->watch, (readable ? LOOP_READ : 0) | (writable ? LOOP_WRITE : 0));
     } else if (watch) {
         *place = watch->next;
@@ -173,37 +176,31 @@ static uint32_t tries(const struct resolver_channel *channel)
     return channel->settings.tries > 0 ? channel->settings.tries : TRIES;
 }
 
-static int set_servers(struct resolver_channel *channel)
+/* --- contexts --- */
+
+static int set_servers(struct resolver_context *context)
 {
+    struct resolver_channel *channel = context->channel;
     const struct resolver_settings *settings = &channel->settings;
     struct ares_addr_port_node nodes[RESOLVER_SERVERS_MAX] = {0};
-    set_sockets(channel->ares, &channel->settings);
+    set_sockets(context->ares, &channel->settings);
     if (channel->config.servers)
-        return ares_set_servers_ports_csv(channel->ares, channel->config.servers);
+        return ares_set_servers_ports_csv(context->ares, channel->config.servers);
     for (size_t i = 0; i < settings->server_count; i++) {
-        size_t place = (channel->first_server + i) % settings->server_count;
+        size_t place = (context->first_server + i) % settings->server_count;
         const struct endpoint *server = &settings->servers[place].endpoint;
         nodes[i].next = i + 1 < settings->server_count ? &nodes[i + 1] : NULL;
         nodes[i].family = server->address_size == 4 ? AF_INET : AF_INET6;
         memcpy(&nodes[i].addr, server->address, server->address_size);
         nodes[i].udp_port = nodes[i].tcp_port = server->port;
     }
-    return ares_set_servers_ports(channel->ares, nodes);
+    return ares_set_servers_ports(context->ares, nodes);
 }
 
-void resolver_channel_skip_slow_server(struct resolver_channel *channel)
+/* Sets up c-ares with DNS as its only source and without search domains; resolver.c handles both. */
+static int init_ares(struct resolver_context *context)
 {
-    if (!channel->first_is_slow || channel->query_count > 0)
-        return;
-    channel->first_is_slow = false;
-    channel->first_server++;
-    set_servers(channel);
-}
-
-/* Creates the channel with DNS as its only source and without search domains; resolver.c handles
- * both. */
-static int new_channel(struct resolver_channel *channel)
-{
+    const struct resolver_channel *channel = context->channel;
     const struct resolver_settings *settings = &channel->settings;
     static char lookups[] = "b";
     struct ares_options options = {
@@ -213,64 +210,132 @@ static int new_channel(struct resolver_channel *channel)
         .tries = (int)tries(channel),
         .lookups = lookups,
         .sock_state_cb = on_socket_state,
-        .sock_state_cb_data = channel,
+        .sock_state_cb_data = context,
     };
-    return ares_init_options(&channel->ares, &options,
-                             ARES_OPT_FLAGS | ARES_OPT_EDNSPSZ | ARES_OPT_TIMEOUTMS |
-                                 ARES_OPT_TRIES | ARES_OPT_NDOTS | ARES_OPT_DOMAINS |
-                                 ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB |
-                                 (settings->rotate ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE));
+    int mask = ARES_OPT_FLAGS | ARES_OPT_EDNSPSZ | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
+               ARES_OPT_NDOTS | ARES_OPT_DOMAINS | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB |
+               (settings->rotate ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE);
+#ifdef ARES_OPT_MAXTIMEOUTMS
+    options.maxtimeout = INT_MAX; /* the default would cut a longer timeout to 5 s */
+    mask |= ARES_OPT_MAXTIMEOUTMS;
+#endif
+    return ares_init_options(&context->ares, &options, mask);
+}
+
+static void on_ares_timer(void *data)
+{
+    struct resolver_context *context = data;
+    ares_process_fd(context->ares, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+    resolver_context_update(context);
+}
+
+static void context_free(struct resolver_context *context)
+{
+    if (context->ares)
+        ares_destroy(context->ares);
+    assert(context->query_count == 0 && !context->watches);
+    loop_timer_fini(&context->timer);
+    LIST_REMOVE(context);
+    context->channel->context_count--;
+    free(context);
+}
+
+static int add_context(struct resolver_channel *channel)
+{
+    struct resolver_context *context = malloc(sizeof *context);
+    if (!context)
+        return ARES_ENOMEM;
+    *context = (struct resolver_context){.channel = channel, .first_server = channel->first_server};
+    if (!loop_timer_init(&context->timer, channel->loop, on_ares_timer, context)) {
+        free(context);
+        return ARES_ENOMEM;
+    }
+    LIST_ADD(channel->contexts, context);
+    channel->context_count++;
+    if (channel->settings.rotate)
+        channel->first_server++;
+    int status = init_ares(context);
+    if (status == ARES_SUCCESS)
+        status = set_servers(context);
+    if (status != ARES_SUCCESS)
+        context_free(context);
+    return status;
+}
+
+/* Older versions keep to the timeout, so more contexts would only cost memory and sockets. */
+static size_t context_limit(void)
+{
+    int version;
+    ares_version(&version);
+    return version >= ADAPTIVE_VERSION ? RESOLVER_CONTEXTS_MAX : 1;
+}
+
+int resolver_channel_begin_query(struct resolver_channel *channel,
+                                 struct resolver_context **context)
+{
+    assert(channel->is_open);
+    if (channel->context_count < context_limit()) {
+        int status = add_context(channel);
+        if (status != ARES_SUCCESS)
+            return status;
+    }
+    *context = channel->contexts;
+    (*context)->query_count++;
+    return ARES_SUCCESS;
+}
+
+void resolver_context_end_query(struct resolver_context *context, bool first_was_slow)
+{
+    assert(context->query_count > 0);
+    context->query_count--;
+    if (first_was_slow)
+        context->channel->first_server = context->first_server + 1;
+}
+
+void resolver_context_update(struct resolver_context *context)
+{
+    struct resolver_channel *channel = context->channel;
+    if (context->query_count == 0) {
+        context_free(context);
+        resolver_channel_update(channel);
+        return;
+    }
+    /* The extra millisecond ensures that c-ares finds the timeout expired. */
+    loop_timer_set(&context->timer,
+                   loop_now() + resolver_next_timeout(context->ares) + NANOSECONDS_PER_MS);
+}
+
+/* --- the channel --- */
+
+static void close_channel(struct resolver_channel *channel)
+{
+    if (!channel->is_open)
+        return;
+    resolver_settings_fini(&channel->settings);
+    library_cleanup();
+    channel->is_open = false;
 }
 
 int resolver_channel_open(struct resolver_channel *channel)
 {
-    if (channel->ares)
+    if (channel->is_open)
         return ARES_SUCCESS;
     int status = library_init();
     if (status != ARES_SUCCESS)
         return status;
-    const char *file = channel->config.settings_file;
-    bool read = resolver_settings_read(&channel->settings, file ? file : SETTINGS_FILE);
-    status = read ? new_channel(channel) : ARES_ENOMEM;
+    channel->is_open = true;
     channel->first_server = 0;
-    channel->first_is_slow = false;
-    if (status != ARES_SUCCESS) {
-        resolver_settings_fini(&channel->settings);
-        library_cleanup();
-        channel->ares = NULL;
-        return status;
-    }
-    return set_servers(channel);
-}
-
-static void close_channel(struct resolver_channel *channel)
-{
-    if (!channel->ares)
-        return;
-    ares_destroy(channel->ares);
-    resolver_settings_fini(&channel->settings);
-    library_cleanup();
-    channel->ares = NULL;
+    const char *file = channel->config.settings_file;
+    if (resolver_settings_read(&channel->settings, file ? file : SETTINGS_FILE))
+        return ARES_SUCCESS;
+    close_channel(channel);
+    return ARES_ENOMEM;
 }
 
 void resolver_channel_update(struct resolver_channel *channel)
 {
-    if (channel->query_count == 0) {
-        loop_timer_cancel(&channel->timer);
-        if (channel->lookup_count == 0)
-            close_channel(channel);
-        return;
-    }
-    /* The extra millisecond ensures that c-ares finds the timeout expired. */
-    loop_timer_set(&channel->timer,
-                   loop_now() + resolver_next_timeout(channel->ares) + NANOSECONDS_PER_MS);
-}
-
-static void on_ares_timer(void *context)
-{
-    struct resolver_channel *channel = context;
-    ares_process_fd(channel->ares, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
-    resolver_channel_update(channel);
+    if (!channel->contexts && channel->lookup_count == 0)
+        close_channel(channel);
 }
 
 uint64_t resolver_channel_lookup_timeout(const struct resolver_channel *channel)
@@ -282,18 +347,19 @@ uint64_t resolver_channel_lookup_timeout(const struct resolver_channel *channel)
     return needed > TIMEOUT_NS ? needed : TIMEOUT_NS;
 }
 
-bool resolver_channel_init(struct resolver_channel *channel, struct loop *loop,
+void resolver_channel_init(struct resolver_channel *channel, struct loop *loop,
                            const struct resolver_config *config)
 {
     *channel = (struct resolver_channel){.loop = loop};
     if (config)
         channel->config = *config;
-    return loop_timer_init(&channel->timer, loop, on_ares_timer, channel);
 }
 
 void resolver_channel_fini(struct resolver_channel *channel)
 {
+    for (struct resolver_context *context = channel->contexts, *next; context; context = next) {
+        next = context->next;
+        context_free(context);
+    }
     close_channel(channel);
-    assert(channel->query_count == 0 && !channel->watches);
-    loop_timer_fini(&channel->timer);
 }

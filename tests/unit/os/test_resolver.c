@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "resolver.h"
+#include "resolver_channel.h"
 #include "listener.h"
 #include "udp.h"
 
@@ -513,6 +514,34 @@ TEST_F(a_domain_whose_servers_are_mute_does_not_end_the_search, set_up, tear_dow
     clock_stop();
     assert_true(resolver_lookup(resolver, span_text("one"), 7946, on_done, &answer));
     wait_in_steps(*state);
+    assert_found("10.1.2.3");
+}
+
+/* After three quick answers, c-ares 1.32 would give up on the next query within 250 ms. */
+TEST_F(quick_answers_do_not_shorten_the_timeout, set_up, tear_down)
+{
+    static struct answer waiting;
+    write_settings("search a.missing b.missing mute.test\n");
+    assert_true(resolver_lookup(resolver, span_text("mute.test."), 7946, on_done, &waiting));
+    assert_true(resolver_lookup(resolver, span_text("one"), 7946, on_done, &waiting));
+    assert_true(loop_until(*state, &name_server.questions, 8));
+    assert_true(
+        resolver_lookup_service(resolver, span_text("mute.test."), 7946, on_done, &waiting));
+    for (int i = 0; i < 6; i++) {
+        usleep(100000); /* c-ares reads the real clock */
+        look_up(*state, "two.test.");
+    }
+    assert_int_equal(waiting.count, 0);
+}
+
+TEST_F(lookups_beyond_the_limit_of_contexts_are_answered, set_up, tear_down)
+{
+    static struct answer waiting;
+    for (unsigned i = 1; i <= RESOLVER_CONTEXTS_MAX; i++) {
+        assert_true(resolver_lookup(resolver, span_text("mute.test."), 7946, on_done, &waiting));
+        assert_true(loop_until(*state, &name_server.questions, 2 * i));
+    }
+    look_up(*state, "one.test.");
     assert_found("10.1.2.3");
 }
 
