@@ -182,15 +182,17 @@ groups:
         annotations:
           summary: A proxy of {{ $labels.job }} has a problem that visitors may see ({{ $labels.kind }}).
           description: "`serf status -all` names the proxy, and the instance or the certificate."
-      # The gauge drops for a few seconds at each retry of the job.
+      # The gauge drops for a few seconds at each retry of the job. The window holds two samples even at one scrape a minute.
       - alert: SerfJobFailing
-        expr: max by (job, name) (max_over_time(serf_job_failing[1m])) > 0
-        for: 2m
+        expr: max by (job, name) (max_over_time(serf_job_failing[2m])) > 0
+        for: 3m
         labels:
           severity: warning
         annotations:
           summary: Job {{ $labels.name }} of {{ $labels.job }} keeps failing.
-          description: "`serf status -all` says on which members. The output of their `serf run` has the reason."
+          description: >-
+            `serf status -all` says on which members. The reason is in the output of their `serf run`,
+            or in the agent's log if an application runs the job over HTTP.
       - alert: SerfEventsMissed
         expr: max by (job, kind) (serf_findings{kind=~"events-missed|events-dropped|handler-interrupted"}) > 0
         labels:

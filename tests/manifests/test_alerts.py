@@ -132,6 +132,22 @@ def test_a_job_that_keeps_failing_raises_an_alert(tmp_path):
     check_alerts(tmp_path, inputs, ['alertname="SerfJobFailing", name="backup"'])
 
 
+@pytest.mark.parametrize("rules", [RULES, PLAIN_RULES], ids=["Kubernetes", "machines"])
+def test_gaps_are_bridged_if_scrapes_fall_between_evaluations(tmp_path, rules):
+    """As in a real server, a window of N minutes then holds only N samples, with any version of promtool."""
+    def scraped(metric, values, **labels):
+        return series(metric, " ".join(f"_ {value}" for value in values), PODS[0], FAMILIES[0], **labels)
+    inputs = [scraped("serf_job_failing", [1, 1, 0] * 10, name="retrying"), scraped("serf_job_failing", [1, 0] * 15, name="unlucky"),
+              scraped("serf_job_failing", [0, 1, 1] + [0] * 27, name="recovered"),
+              scraped("serf_service_outdated_instances", [4, 4, 0, 0] * 8, service="swapping"),
+              scraped("serf_check_outages_total", [minute // 2 for minute in range(30)], service="crashing")]
+    expected = ('name="retrying"', 'name="unlucky"', 'service="swapping"', 'service="crashing"')
+    complaint = complaint_of_promtool(tmp_path, inputs, [rules], interval="30s", promql_expr_test=[
+        {"expr": 'group by (name, service) (last_over_time(ALERTS{alertstate="firing"}[30m]))', "eval_time": "30m",
+         "exp_samples": [{"labels": f"{{{labels}}}", "value": 1} for labels in expected]}])
+    assert not complaint, complaint
+
+
 @pytest.mark.parametrize("kind", ["events-missed", "events-dropped", "handler-interrupted"])
 def test_lost_events_raise_an_alert_before_their_finding_clears(tmp_path, kind):
     inputs = [series("serf_findings", "0x5 1x9 0x15", "serf-0", FAMILIES[0], kind=kind)]
