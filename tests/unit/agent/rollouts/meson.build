@@ -3,3 +3,5 @@ test('test_turn_record', executable('test_turn_record', 'test_turn_record.c', de
 test('test_release_verdicts',
   executable('test_release_verdicts', 'test_release_verdicts.c', dependencies: [rollouts, cmocka]),
   suite: 'agent')
+test('test_participant', executable('test_participant', 'test_participant.c', dependencies: [rollouts, cmocka]),
+  suite: 'agent')

@@ -137,6 +137,18 @@ TEST(the_marks_of_failed_members_cost_nothing_and_outdate_nothing)
     assert_int_equal(members_read, MEMBERS);
 }
 
+/* The live mark is ahead of every healthy instance, so only the other one could be evidence. */
+TEST(the_mark_of_a_failed_member_is_no_evidence_beside_that_of_a_live_one)
+{
+    for (int alive = 0; alive <= 1; alive++) {
+        add_machines(1, true, "80:passing", "5:complete");
+        add_machines(1, true, "80:failing", "8:complete");
+        add_machines(1, true, "80:passing", "7");
+        add_machines(1, alive, "80:failing", "6:complete");
+        assert_int_equal(judge(), alive ? ALL_SITES : 0);
+    }
+}
+
 TEST(later_marks_cost_one_more_pass_for_all_sites_together)
 {
     assert_int_equal(judge_beside(true, "80:passing", "6:complete"), ALL_SITES);
