@@ -363,6 +363,16 @@ def test_it_installs_on_a_file_system_that_cannot_sync_a_directory(debian):
     assert debian.has(WANTS)
 
 
+def test_it_upgrades_although_root_cannot_open_the_state_directory(debian):
+    # Without these capabilities, root is refused as on NFS with root_squash.
+    squashed = ("setpriv", "--bounding-set=-dac_override,-dac_read_search")
+    debian.install(package("cserf"))
+    shutil.copy(package("cserf"), debian.path / "root/again.deb")
+    debian.must(*squashed, "sh", "-c", "! ls /var/lib/serf")
+    debian.must(*squashed, "dpkg", "--install", "/root/again.deb")
+    assert debian.has(WANTS)
+
+
 def test_an_install_after_a_remove_is_a_fresh_one(debian):
     debian.install(package("cserf"))
     debian.must("dpkg", "--remove", "cserf")
