@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/mount.h>
 #include <sys/syscall.h>
 
 static struct buffer error;
@@ -19,6 +20,15 @@ int fsync(int descriptor)
         return (int)syscall(SYS_fsync, descriptor);
     errno = ENOSPC;
     return -1;
+}
+
+/* Overrides the C library's function. A remount makes the disk work again. */
+int mount(const char *source, const char *target, const char *type, unsigned long flags,
+          const void *data)
+{
+    assert_true(!source && target && !type && !data && (flags & MS_REMOUNT));
+    failing_path = NULL;
+    return 0;
 }
 
 static int set_up(void **state)
@@ -224,6 +234,15 @@ TEST_F(a_disk_that_has_recovered_is_used_although_the_memory_is_full, set_up, te
     expect_update("bad", RENDERED_FAILED, true);
     expect_update("c", RENDERED_REPLACED, false);
     assert_file("loaded", "abc");
+}
+
+TEST_F(a_disk_that_was_read_only_is_remounted_before_the_check, set_up, tear_down)
+{
+    struct rendered_file file = proxy_file();
+    file.fallback.began_read_only = true;
+    failing_path = test_directory;
+    assert_int_equal(rendered_file_update(&file, span_text("a"), &error), RENDERED_REPLACED);
+    assert_file("disk/web.cfg", "a");
 }
 
 TEST_F(without_a_file_on_the_disk_a_failed_write_is_an_error, set_up, tear_down)
