@@ -137,7 +137,8 @@ def test_gaps_are_bridged_if_scrapes_fall_between_evaluations(tmp_path, rules):
     """As in a real server, a window of N minutes then holds only N samples, with any version of promtool."""
     def scraped(metric, values, **labels):
         return series(metric, " ".join(f"_ {value}" for value in values), PODS[0], FAMILIES[0], **labels)
-    inputs = [scraped("serf_job_failing", [1, 1, 0] * 10, name="retrying"), scraped("serf_job_failing", [1, 0] * 15, name="unlucky"),
+    inputs = [scraped("serf_job_failing", [1, 1, 0] * 10, name="retrying"),
+              scraped("serf_job_failing", [1, 0] * 15, name="unlucky"),
               scraped("serf_job_failing", [0, 1, 1] + [0] * 27, name="recovered"),
               scraped("serf_service_outdated_instances", [4, 4, 0, 0] * 8, service="swapping"),
               scraped("serf_check_outages_total", [minute // 2 for minute in range(30)], service="crashing")]
