@@ -12,7 +12,7 @@ enum { AGENT = 7, STAMP = 5, OTHER_QUERY = 999 };
 static struct site {
     struct deployed_release release;
     struct service_turns *saving;
-    uint32_t query;
+    uint32_t query, published_query;
     bool has_ended, is_drained;
     unsigned effects[TURN_EFFECT_REFRESH_TAGS + 1]; /* counts by kind */
     struct turn_report report;
@@ -137,6 +137,8 @@ static void perform_effects(void)
             site->has_ended = false;
             participant_enqueued(effect.turns, now,
                                  effect.start.deciders == INTEREST_NONE ? NULL : site);
+        } else if (effect.kind == TURN_EFFECT_PUBLISH) {
+            site->published_query = effect.start.query.query.query;
         } else if (effect.kind == TURN_EFFECT_REPORT) {
             site->report = participant_report(&effect, now, &healthy, &reported);
         }
@@ -283,6 +285,18 @@ TEST_F(a_deploy_without_a_handler_is_reported_and_changes_nothing, set_up, tear_
     assert_string_equal(web.release.installed.version, "v1");
 }
 
+TEST_F(clients_can_answer_only_a_turn_that_they_decide, set_up, tear_down)
+{
+    start(&api, DEPLOY);
+    assert_int_equal(api.published_query, 0);
+    handlers = (struct turn_interest){.clients = INTEREST_BY_NAME};
+    start(&web, DEPLOY);
+    uint32_t query = last_query;
+    assert_false(poll_site(&web, DEPLOY).unhandled);
+    save(&web);
+    assert_int_equal(web.published_query, query);
+}
+
 /* --- queued turns --- */
 
 TEST_F(a_queued_turn_is_withdrawn_if_its_rollout_stops_polling, set_up, tear_down)
@@ -321,6 +335,30 @@ TEST_F(a_queued_catch_up_gives_way_to_a_deploy, set_up, tear_down)
     assert_int_equal(web.effects[TURN_EFFECT_REFUSE], 0);
 }
 
+TEST_F(a_withdrawn_turn_restores_the_previous_owner, set_up, tear_down)
+{
+    run_scripts(&web, DEPLOY);
+    end_scripts(&web, 0);
+    start(&web, LATER_DEPLOY);
+    assert_int_equal(participant_next_deadline(&participant), now + TURN_BUSY_NS);
+    fire_timer();
+    assert_int_equal(poll_site(&web, LATER_DEPLOY).owner, DEPLOY);
+}
+
+TEST_F(an_extended_start_replaces_a_turn_behind_a_catch_up_once, set_up, tear_down)
+{
+    const struct turn_request extended = {
+        .rollout = DEPLOY, .agent = AGENT, .deploy = true, .extended = true};
+    run_scripts(&api, CATCH_UP);
+    assert_false(poll_site(&web, DEPLOY).behind_catch_up);
+    start(&web, DEPLOY);
+    assert_false(poll_site(&web, DEPLOY).extended);
+    send_request(&web, "deploy-web", extended);
+    send_request(&web, "deploy-web", extended);
+    assert_true(poll_site(&web, DEPLOY).extended);
+    assert_int_equal(web.effects[TURN_EFFECT_REFUSE], 1);
+}
+
 /* --- polls --- */
 
 TEST_F(a_catch_up_s_poll_yields_until_the_other_rollout_has_ended, set_up, tear_down)
@@ -343,4 +381,26 @@ TEST_F(a_later_deploy_takes_over_and_both_learn_of_their_rival, set_up, tear_dow
     assert_int_equal(web.report.rival.size, 0);
     assert_true(span_equal_text(poll_site(&web, DEPLOY).rival, "second"));
     assert_true(span_equal_text(poll_site(&web, LATER_DEPLOY).rival, "first"));
+}
+
+TEST_F(only_the_owner_of_a_turn_gets_its_answer_again, set_up, tear_down)
+{
+    run_scripts(&web, DEPLOY);
+    end_scripts(&web, 0);
+    send_request(&web, SERF_PING_QUERY, (struct turn_request){.rollout = CATCH_UP, .repeat = true});
+    assert_int_equal(web.effects[TURN_EFFECT_REPEAT_ANSWER], 0);
+    send_request(&web, SERF_PING_QUERY, (struct turn_request){.rollout = DEPLOY, .repeat = true});
+    assert_int_equal(web.effects[TURN_EFFECT_REPEAT_ANSWER], 1);
+}
+
+TEST_F(a_poll_marks_the_installed_release_as_complete, set_up, tear_down)
+{
+    const struct turn_request complete = {
+        .rollout = DEPLOY, .stamp = STAMP, .complete = true, .version = span_text("v2")};
+    run_scripts(&web, DEPLOY);
+    end_scripts(&web, 0);
+    assert_false(installed_release_is_complete(&web.release.installed));
+    send_request(&web, SERF_PING_QUERY, complete);
+    assert_true(installed_release_is_complete(&web.release.installed));
+    assert_int_equal(web.report.state, HEALTH_PASSING);
 }
