@@ -94,6 +94,25 @@ TEST(new_and_restarted_members_miss_nothing_of_an_overflowed_window)
 }
 
 /* The small events leave no gap, and their sender has enough space to keep them. */
+TEST(returning_member_runs_the_events_of_a_rebuilt_cluster_at_times_that_it_had_evicted)
+{
+    struct network *network = large_cluster(3);
+    flood(network, 1, FITTING + 50);
+    kill_host(network, &network->hosts[2], true);
+    for (uint32_t i = 0; i < 2; i++) {
+        network_kill(network, &network->hosts[i]);
+        buffer_reset(&network->hosts[i].snapshot);
+    }
+    start(network, 0, NULL);
+    join(network, start(network, 1, NULL), 0);
+    network_run(network, SECONDS(5));
+    send_many(network, &network->hosts[0], "e", 100);
+    start(network, 2, NULL);
+    network_run(network, SECONDS(30));
+    assert_outcome(&network->hosts[2], FITTING + 150, 0);
+    network_free(network);
+}
+
 TEST(both_sides_of_a_partition_report_the_times_that_only_one_had_to_evict)
 {
     struct network *network = large_cluster(4);

@@ -106,3 +106,7 @@ def test_a_list_that_lacks_only_a_refutation_is_outdated_too():
 
 def test_a_member_that_restarts_in_a_partition_reports_the_events_that_expire_meanwhile():
     assert_passes("restart-in-a-partition", 1798908894)
+
+
+def test_the_date_of_a_snapshot_shows_that_events_at_its_evicted_times_are_new():
+    assert_passes("reused-evicted-times", 8800307)

@@ -55,6 +55,7 @@ struct history {
 
 struct backup {
     struct history history;
+    uint64_t snapshot_at;
     size_t size;
     uint8_t snapshot[];
 };
@@ -124,6 +125,7 @@ void guarantee_back_up(struct simulation *simulation, uint32_t member)
     const struct buffer *snapshot = &simulation->machines[member].snapshot;
     struct backup *backup = sim_allocate(1, sizeof *backup + snapshot->size);
     backup->history = simulation->guarantee->histories[member];
+    backup->snapshot_at = simulation->machines[member].snapshot_at;
     backup->size = snapshot->size;
     if (snapshot->size > 0)
         memcpy(backup->snapshot, snapshot->data, snapshot->size);
@@ -138,6 +140,7 @@ void guarantee_restore(struct simulation *simulation, uint32_t member)
     if (!backup)
         return;
     simulation->guarantee->histories[member] = backup->history;
+    simulation->machines[member].snapshot_at = backup->snapshot_at;
     buffer_reset(snapshot);
     buffer_append_span(snapshot, span_make(backup->snapshot, backup->size));
 }
@@ -382,6 +385,13 @@ static void note_gap(struct simulation *simulation, uint32_t member, const struc
     mark_reported(simulation, member, effect->missed.first_ltime, effect->missed.last_ltime);
 }
 
+static void append_to_snapshot(const struct simulation *simulation, struct machine *machine,
+                               struct span lines)
+{
+    buffer_append_span(&machine->snapshot, lines);
+    machine->snapshot_at = machine_now(simulation, machine);
+}
+
 void guarantee_effect(struct simulation *simulation, struct machine *machine,
                       const struct effect *effect)
 {
@@ -392,7 +402,7 @@ void guarantee_effect(struct simulation *simulation, struct machine *machine,
     if (*connected == TIME_NEVER && simulation->checker->healthy)
         *connected = simulation->now;
     if (effect->kind == EFFECT_RECORD)
-        buffer_append_span(&machine->snapshot, effect->record.lines);
+        append_to_snapshot(simulation, machine, effect->record.lines);
     else if (effect->kind == EFFECT_MEMBER_EVENT)
         note_joins(simulation, history, effect);
     else if (effect->kind == EFFECT_USER_EVENT)

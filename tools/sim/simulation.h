@@ -165,6 +165,7 @@ struct machine {
     struct stream_end *ends;   /* the same as a list, for a deterministic close order */
 
     struct buffer snapshot; /* the snapshot for the next start; may be empty */
+    uint64_t snapshot_at;   /* when it was last written, on the machine's clock */
 
     /* Owned, or NULL. By running member, since when the process has listed it as leaving, or 0. */
     uint64_t *leaving_since;
