@@ -110,3 +110,11 @@ def test_a_member_that_restarts_in_a_partition_reports_the_events_that_expire_me
 
 def test_the_date_of_a_snapshot_shows_that_events_at_its_evicted_times_are_new():
     assert_passes("reused-evicted-times", 8800307)
+
+
+def test_a_leave_that_a_paused_peer_passes_on_late_may_cause_a_reset():
+    assert_passes("leave-from-a-backlog", 1798995210)
+
+
+def test_each_failure_in_the_backlog_of_a_paused_member_may_cause_a_reset():
+    assert_passes("leave-from-a-backlog", 57)

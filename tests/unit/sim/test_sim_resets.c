@@ -110,6 +110,44 @@ TEST(only_a_long_pause_explains_a_reset)
     assert_violation(simulation, "no peer took over");
 }
 
+/* Member 0 departs, returns and gets its reset early in a pause of member 1, which lasts a minute. */
+static struct simulation *departure_during_a_pause(enum member_event_type type)
+{
+    struct simulation *simulation = healthy_cluster();
+    simulation_pause(simulation, 1, 60 * NANOSECONDS_PER_S);
+    resets_member_event(simulation, 2, type, 0);
+    resets_member_event(simulation, 2, MEMBER_EVENT_JOIN, 0);
+    run_for(simulation, 2);
+    inject_reset(simulation, 0);
+    run_for(simulation, 60);
+    assert_false(simulation->checker->violation.found);
+    return simulation;
+}
+
+TEST(a_leave_in_the_backlog_of_a_peer_explains_one_reset)
+{
+    struct simulation *simulation = departure_during_a_pause(MEMBER_EVENT_LEAVE);
+    inject_reset(simulation, 0);
+    assert_false(simulation->checker->violation.found);
+    inject_reset(simulation, 0);
+    assert_violation(simulation, "no peer took over");
+}
+
+TEST(a_leave_explains_no_reset_long_after_the_peer_has_resumed)
+{
+    struct simulation *simulation = departure_during_a_pause(MEMBER_EVENT_LEAVE);
+    run_for(simulation, 30);
+    inject_reset(simulation, 0);
+    assert_violation(simulation, "no peer took over");
+}
+
+TEST(a_failure_in_the_backlog_of_a_peer_explains_no_reset)
+{
+    struct simulation *simulation = departure_during_a_pause(MEMBER_EVENT_FAILED);
+    inject_reset(simulation, 0);
+    assert_violation(simulation, "no peer took over");
+}
+
 /* The events are injected, so the cores know of no takeover. */
 TEST(a_return_without_a_reset_is_a_violation_after_two_rounds_of_probes)
 {
