@@ -69,6 +69,11 @@ bool node_rebind(struct node *node, const struct endpoint *address, struct buffe
     return true;
 }
 
+bool node_runs_in_pod(void)
+{
+    return false;
+}
+
 uint64_t node_probe_interval(const struct node *node)
 {
     return node->config.serf.swim.probe_interval;
