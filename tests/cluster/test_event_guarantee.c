@@ -267,6 +267,37 @@ TEST(newcomers_that_met_each_other_first_do_not_make_the_cluster_foreign)
     }
 }
 
+/* The newcomer's clock comes from gossip that was meant for the previous owner of its address. */
+TEST(newcomer_at_a_seed_address_does_not_make_outstanding_events_old)
+{
+    struct network *network = cluster(3, NULL);
+    struct host *host = &network->hosts[1], *newcomer = start(network, 3, NULL);
+    partition(network, 1);
+    send_many(network, &network->hosts[0], "outstanding", 3);
+    network_run(network, SECONDS(60));
+    host_hears_event(network, newcomer, 4, "stray", span_text(""));
+    host_retry_join(network, host, "10.0.0.4", 0);
+    network_run(network, SECONDS(5));
+    heal(network);
+    assert_int_equal(runs(host, "outstanding"), 3);
+    assert_int_equal(runs(newcomer, "outstanding"), 0);
+    network_free(network);
+}
+
+TEST(member_that_is_told_to_join_a_lone_agent_skips_its_past)
+{
+    struct network *network = cluster(2, NULL);
+    struct host *host = &network->hosts[1], *lone = start(network, 2, NULL);
+    send_many(network, lone, "past", 3);
+    network_run(network, SECONDS(60));
+    join(network, host, 2);
+    network_run(network, SECONDS(60));
+    send_many(network, lone, "new", 1);
+    assert_int_equal(runs(host, "past"), 0);
+    assert_int_equal(runs(host, "new"), 1);
+    network_free(network);
+}
+
 /* --- the newest deploy wins --- */
 
 TEST(late_deploy_is_superseded_even_across_a_restart)

@@ -118,3 +118,7 @@ def test_a_leave_that_a_paused_peer_passes_on_late_may_cause_a_reset():
 
 def test_each_failure_in_the_backlog_of_a_paused_member_may_cause_a_reset():
     assert_passes("leave-from-a-backlog", 57)
+
+
+def test_a_newcomer_whose_clock_gossip_has_advanced_is_not_another_cluster():
+    assert_passes("newcomer-with-a-clock", 1798994846688)

@@ -145,6 +145,10 @@ static bool is_new_cluster(const struct event_cutoff *cutoff, const struct clust
     const struct listed_members *listed = &meeting->listed;
     if (meeting->cluster == cutoff->cluster || meeting->event_ltime <= cutoff->met_ltime)
         return false;
+    /* A check of the seed nodes can reach a newcomer, whose clock our own gossip may have advanced.
+     * Taking it for a cluster would make the events old that this member has yet to receive. */
+    if (meeting->routine && (meeting->cluster & CLUSTER_ID_PROPOSED))
+        return false;
     /* Newcomers that start together may meet each other first, and the cluster moments later. Its
      * state then lists known members too, and without ages nothing else shows that it is older. */
     if (meeting->cluster == 0 && meeting->now < cutoff->unsettled_until && listed->some_unknown)

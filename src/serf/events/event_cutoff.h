@@ -74,6 +74,7 @@ struct cluster_meeting {
     struct listed_members listed; /* needed only if the ids differ */
     bool reply;                   /* this member started the push/pull */
     bool replay;                  /* a join in progress has asked for old events too */
+    bool routine;                 /* this member has a cluster, and was not told to join one */
     uint64_t waiting_since;       /* since when this member has been trying to find a first peer */
     uint64_t settling_time;       /* how long members that start together need to find each other */
 };

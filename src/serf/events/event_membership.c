@@ -101,6 +101,15 @@ static uint64_t waiting_since(const struct serf *serf, const struct event_summar
     return serf->retry_join.phase == RETRY_JOIN_JOINING ? serf->retry_join.started : serf->core.now;
 }
 
+/* The sender of the state is among the live members already, so it takes a second one. */
+static bool is_routine_meeting(const struct serf *serf)
+{
+    for (const struct join *join = serf->joins.first; join; join = join->next)
+        if (join->purpose == JOIN_COMMAND)
+            return false;
+    return serf->exchange.has_met && core_other_live_count(&serf->core) > 1;
+}
+
 static void skip_undated_events(struct serf *serf, const struct cluster_meeting *meeting)
 {
     event_gaps_excuse(serf, serf->cutoff.met_ltime);
@@ -135,6 +144,7 @@ void event_membership_meet(struct serf *serf, const struct serf_push_pull *state
                                       .own_ltime = serf->clocks.event,
                                       .reply = reply,
                                       .replay = event_membership_replays(serf),
+                                      .routine = is_routine_meeting(serf),
                                       .waiting_since = waiting_since(serf, summary, reply),
                                       .settling_time = serf->config.swim.push_pull_interval};
     if (summary->cluster != cutoff->cluster)
