@@ -24,7 +24,7 @@ SUMMARY = {"Cluster": 9, "Floor": 904, "IDFrom": 1, "IDSums": b"\0\7", "IDs": b"
            "Name": "friend", "Next": 905, "NextID": 2, "NextIndex": 1, "SendSums": b"abcd", "Skipped": 1, "Source": "",
            "Stopping": True, "Sums": b"abcd", "Topics": b"\7"}
 EXTENDED_STATE = bytes([p.SERF_PUSH_PULL]) + p.pack({
-    "EventLTime": 5000, "EventSummary": SUMMARY, "Time": 1700000000,
+    "EventLTime": 5000, "EventSummary": SUMMARY, "Horizon": 300, "Time": 1700000000,
     "Events": [{"Events": [{"Age": 2**33, "CC": True, "ID": 7, "Name": "e", "Payload": b"x"}], "LTime": 904}],
     "Failed": [{"Addr": p.address("10.0.0.5"), "Age": 9, "Meta": b"", "Name": "down", "Port": 7946, "Vsn": bytes(6)}]})
 PARTIAL_STATE = p.message(p.PUSH_PULL, {"Nodes": 0, "Partial": True, "UserStateLen": len(EXTENDED_STATE)}) + EXTENDED_STATE
