@@ -56,4 +56,4 @@ def test_the_manuals_client_never_overlaps_and_reports_its_failures(program, clu
         assert [worker.wait(TIMEOUT_S) for worker in workers] == [0, 0]
         job.wait_runner([other])
     assert job.overlaps() == []
-    assert len(other.log_lines("Job .* has failed") + preferred.log_lines("Job .* has failed")) == 1
+    assert len(other.log_lines("has failed, and restarts") + preferred.log_lines("has failed, and restarts")) == 1
