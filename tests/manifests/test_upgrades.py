@@ -24,7 +24,7 @@ IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/
                        r"StatefulSet/[^/]+/spec/(serviceName|podManagementPolicy|volumeClaimTemplates/\d+/(metadata|spec)/.*)|"
                        r"Service/[^/]+/spec/clusterIP|(Cluster)?RoleBinding/[^/]+/roleRef/.*|Secret/[^/]+/type")
 # These have been corrected since the last release. `make release-check` runs that release's tests of the alerts on them.
-CORRECTED = ()
+CORRECTED = ("SerfJobFailing/expr", "SerfJobFailing/for", "SerfJobFailing/annotations/description")
 
 
 @pytest.fixture(scope="module")
