@@ -45,15 +45,23 @@ static int close_socket(ares_socket_t descriptor, void *context)
     return close(descriptor);
 }
 
-static uint32_t interface_of(const struct resolver_settings *settings,
-                             const union socket_address *address)
+/* Returns the index of the name server at `address`, or server_count if there is none. */
+static size_t find_server(const struct resolver_settings *settings,
+                          const union socket_address *address)
 {
     struct endpoint endpoint;
     socket_address_read(&endpoint, address);
     for (size_t i = 0; i < settings->server_count; i++)
         if (endpoint_address_equal(&settings->servers[i].endpoint, &endpoint))
-            return settings->servers[i].interface;
-    return 0;
+            return i;
+    return settings->server_count;
+}
+
+static uint32_t interface_of(const struct resolver_settings *settings,
+                             const union socket_address *address)
+{
+    size_t index = find_server(settings, address);
+    return index < settings->server_count ? settings->servers[index].interface : 0;
 }
 
 static int connect_socket(ares_socket_t descriptor, const struct sockaddr *to, ares_socklen_t size,
@@ -99,11 +107,22 @@ struct ares_watch {
     struct loop_watch watch;
 };
 
+/* c-ares does not tell which server has answered, but it connects each socket to one. */
+static void note_server(struct resolver_context *context, int descriptor)
+{
+    union socket_address address = {0};
+    socklen_t size = sizeof address;
+    if (getpeername(descriptor, &address.any, &size) == 0)
+        context->last_server = find_server(&context->channel->settings, &address);
+}
+
 static void on_ready(void *data)
 {
     struct ares_watch *watch = data;
     struct resolver_context *context = watch->context;
     int descriptor = watch->watch.descriptor, ready = watch->watch.ready;
+    if (ready & LOOP_READ)
+        note_server(context, descriptor);
     ares_process_fd(context->ares, ready & LOOP_READ ? descriptor : ARES_SOCKET_BAD,
                     ready & LOOP_WRITE ? descriptor : ARES_SOCKET_BAD);
     resolver_context_update(context);
@@ -187,7 +206,7 @@ static int set_servers(struct resolver_context *context)
     if (channel->config.servers)
         return ares_set_servers_ports_csv(context->ares, channel->config.servers);
     for (size_t i = 0; i < settings->server_count; i++) {
-        size_t place = (context->first_server + i) % settings->server_count;
+        size_t place = (channel->first_server + i) % settings->server_count;
         const struct endpoint *server = &settings->servers[place].endpoint;
         nodes[i].next = i + 1 < settings->server_count ? &nodes[i + 1] : NULL;
         nodes[i].family = server->address_size == 4 ? AF_INET : AF_INET6;
@@ -245,15 +264,13 @@ static int add_context(struct resolver_channel *channel)
     struct resolver_context *context = malloc(sizeof *context);
     if (!context)
         return ARES_ENOMEM;
-    *context = (struct resolver_context){.channel = channel, .first_server = channel->first_server};
+    *context = (struct resolver_context){.channel = channel};
     if (!loop_timer_init(&context->timer, channel->loop, on_ares_timer, context)) {
         free(context);
         return ARES_ENOMEM;
     }
     LIST_ADD(channel->contexts, context);
     channel->context_count++;
-    if (channel->settings.rotate)
-        channel->first_server++;
     int status = init_ares(context);
     if (status == ARES_SUCCESS)
         status = set_servers(context);
@@ -284,12 +301,14 @@ int resolver_channel_begin_query(struct resolver_channel *channel,
     return ARES_SUCCESS;
 }
 
-void resolver_context_end_query(struct resolver_context *context, bool first_was_slow)
+void resolver_context_end_query(struct resolver_context *context, bool has_slow_server)
 {
     assert(context->query_count > 0);
     context->query_count--;
-    if (first_was_slow)
-        context->channel->first_server = context->first_server + 1;
+    if (!has_slow_server)
+        return;
+    context->channel->first_server = context->last_server;
+    context->channel->settings.rotate = false;
 }
 
 void resolver_context_update(struct resolver_context *context)

@@ -21,7 +21,7 @@ struct resolver_context {
     struct resolver_channel *channel;
     ares_channel ares;
     size_t query_count;
-    size_t first_server; /* that of the channel when this was created */
+    size_t last_server; /* the index of the server that has answered most recently */
     struct ares_watch *watches;
     struct loop_timer timer; /* drives c-ares's timeouts */
 };
@@ -55,9 +55,10 @@ void resolver_channel_update(struct resolver_channel *channel);
 int resolver_channel_begin_query(struct resolver_channel *channel,
                                  struct resolver_context **context);
 
-/* Call this from the query's callback. If the first server has timed out and another has answered,
- * new contexts try it last. Otherwise a search would wait for it again for every candidate name. */
-void resolver_context_end_query(struct resolver_context *context, bool first_was_slow);
+/* Call this from the query's callback. If one server has timed out and another has answered, new
+ * contexts start with the latter, even under "options rotate". Otherwise a search would wait for the
+ * slow one again for every candidate name. */
+void resolver_context_end_query(struct resolver_context *context, bool has_slow_server);
 
 /* Arms the timer for c-ares's next timeout, or frees the context if its queries have ended. Never
  * call this from inside c-ares. */

@@ -1,6 +1,7 @@
 """Host name resolution on real machines: search domains, broken zones, /etc/hosts and unusable addresses."""
 
 import subprocess
+from contextlib import ExitStack
 
 import pytest
 
@@ -102,6 +103,34 @@ def test_lookup_waits_only_once_for_an_unresponsive_name_server(searched, machin
         assert "by contacting 1 nodes" in done.stdout, done
     finally:
         mute.stop()
+
+
+@pytest.mark.parametrize("options, mute_count", [("", 2), ("rotate", 1), ("rotate", 2)])
+def test_a_search_stays_with_the_name_server_that_has_answered(searched, machine, options, mute_count):
+    hosts = ["127.0.0.54", "127.0.0.55"][:mute_count]
+    zones = " ".join(f"z{number}.missing.test" for number in range(16))
+    with ExitStack() as stack:
+        mute = [NameServer(host) for host in hosts]
+        for server in mute:
+            stack.callback(server.stop)
+            server.zones["test"] = SILENT
+        machine.resolver(*[f"nameserver {host}" for host in hosts], f"search {zones} good.test", f"options {options}")
+        done = run(OURS, "join", f"-rpc-addr={searched.rpc_address}", "db")
+    assert "by contacting 1 nodes" in done.stdout, done
+    assert len({name for server in mute for name, _, _ in server.questions}) <= 1
+
+
+def test_the_rotate_option_spreads_a_search_over_working_name_servers(searched, machine, names):
+    other = NameServer("127.0.0.54")
+    other.addresses = names.addresses
+    try:
+        zones = " ".join(f"z{number}.missing.test" for number in range(16))
+        machine.resolver("nameserver 127.0.0.54", f"search {zones} good.test", "options rotate")
+        done = run(OURS, "join", f"-rpc-addr={searched.rpc_address}", "db")
+    finally:
+        other.stop()
+    assert "by contacting 1 nodes" in done.stdout, done
+    assert names.questions and other.questions
 
 
 def test_of_several_names_the_first_with_an_address_is_joined(searched, machine):
