@@ -279,19 +279,18 @@ static int add_context(struct resolver_channel *channel)
     return status;
 }
 
-/* Older versions keep to the timeout, so more contexts would only cost memory and sockets. */
-static size_t context_limit(void)
+static bool adapts_timeouts(void)
 {
     int version;
     ares_version(&version);
-    return version >= ADAPTIVE_VERSION ? RESOLVER_CONTEXTS_MAX : 1;
+    return version >= ADAPTIVE_VERSION;
 }
 
 int resolver_channel_begin_query(struct resolver_channel *channel,
                                  struct resolver_context **context)
 {
     assert(channel->is_open);
-    if (channel->context_count < context_limit()) {
+    if (channel->context_count < (adapts_timeouts() ? RESOLVER_CONTEXTS_MAX : 1)) {
         int status = add_context(channel);
         if (status != ARES_SUCCESS)
             return status;
@@ -307,6 +306,7 @@ void resolver_context_end_query(struct resolver_context *context, bool has_slow_
     context->query_count--;
     if (!has_slow_server)
         return;
+    context->has_slow_server = true;
     context->channel->first_server = context->last_server;
     context->channel->settings.rotate = false;
 }
@@ -315,7 +315,9 @@ void resolver_context_update(struct resolver_context *context)
 {
     struct resolver_channel *channel = context->channel;
     if (context->query_count == 0) {
-        context_free(context);
+        loop_timer_cancel(&context->timer);
+        if (adapts_timeouts() || context->has_slow_server)
+            context_free(context);
         resolver_channel_update(channel);
         return;
     }
@@ -353,8 +355,9 @@ int resolver_channel_open(struct resolver_channel *channel)
 
 void resolver_channel_update(struct resolver_channel *channel)
 {
-    if (!channel->contexts && channel->lookup_count == 0)
-        close_channel(channel);
+    bool has_queries = channel->contexts && channel->contexts->query_count > 0;
+    if (!has_queries && channel->lookup_count == 0)
+        resolver_channel_fini(channel);
 }
 
 uint64_t resolver_channel_lookup_timeout(const struct resolver_channel *channel)

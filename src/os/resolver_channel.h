@@ -4,7 +4,10 @@
  * Queries run in *contexts*, which are independent instances of c-ares. From version 1.32 on, an
  * instance that has had three answers derives its timeout from their latency, down to 250 ms, and
  * no option prevents that. A server that denies the search domains from its cache would then get
- * too little time for the real name. With those versions, each query has a context of its own. */
+ * too little time for the real name. With those versions, each query has a context of its own.
+ *
+ * Older versions keep to the timeout, so all queries share one context. It lasts from one query to
+ * the next, because c-ares 1.18 loses an answer whenever it has to learn that a server lacks EDNS. */
 #ifndef OS_RESOLVER_CHANNEL_H
 #define OS_RESOLVER_CHANNEL_H
 
@@ -21,7 +24,8 @@ struct resolver_context {
     struct resolver_channel *channel;
     ares_channel ares;
     size_t query_count;
-    size_t last_server; /* the index of the server that has answered most recently */
+    size_t last_server;   /* the index of the server that has answered most recently */
+    bool has_slow_server; /* another server has answered after a timeout */
     struct ares_watch *watches;
     struct loop_timer timer; /* drives c-ares's timeouts */
 };
@@ -33,7 +37,7 @@ struct resolver_channel {
     bool is_open;
     struct resolver_settings settings; /* valid while it is open */
     size_t first_server;               /* the index of the server that a new context tries first */
-    struct resolver_context *contexts; /* owned; each has a query in flight */
+    struct resolver_context *contexts; /* owned; only a sole one can be idle */
     size_t context_count;
 };
 
@@ -60,8 +64,8 @@ int resolver_channel_begin_query(struct resolver_channel *channel,
  * slow one again for every candidate name. */
 void resolver_context_end_query(struct resolver_context *context, bool has_slow_server);
 
-/* Arms the timer for c-ares's next timeout, or frees the context if its queries have ended. Never
- * call this from inside c-ares. */
+/* Arms the timer for c-ares's next timeout, and may free the context if its queries have ended.
+ * Never call this from inside c-ares. */
 void resolver_context_update(struct resolver_context *context);
 
 /* Returns the time limit for a whole lookup, in nanoseconds. */

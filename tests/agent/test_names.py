@@ -133,6 +133,15 @@ def test_the_rotate_option_spreads_a_search_over_working_name_servers(searched, 
     assert names.questions and other.questions
 
 
+@pytest.mark.parametrize("address", ["127.9.9.9", "2001:db8::9"])
+def test_a_search_finds_either_family_on_a_name_server_without_edns(machine, names, address):
+    names.refuses_edns = True
+    names.addresses["own.good.test"] = [address]
+    machine.resolver("search missing.test good.test")
+    done = run(OURS, "agent", "-check-config", "-node=x", f"-bind={next_host()}", "-advertise=own", launcher=machine.launcher)
+    assert done.returncode == 0, done
+
+
 def test_of_several_names_the_first_with_an_address_is_joined(searched, machine):
     machine.resolver("search failing.test good.test")
     done = run(OURS, "join", f"-rpc-addr={searched.rpc_address}", "gone|db|127.9.9.9")

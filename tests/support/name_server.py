@@ -14,7 +14,7 @@ import struct
 import threading
 
 A, AAAA, SRV = 1, 28, 33
-NO_DATA, SERVFAIL, NXDOMAIN, REFUSED, SILENT = 0, 2, 3, 5, None
+NO_DATA, FORMERR, SERVFAIL, NXDOMAIN, REFUSED, SILENT = 0, 1, 2, 3, 5, None
 DATAGRAM_MAX = 512
 
 
@@ -34,6 +34,7 @@ def decode(message, offset):
 class NameServer:
     def __init__(self, host, port=53):
         self.addresses, self.services, self.zones, self.questions = {}, {}, {}, []
+        self.refuses_edns = False
         owner = self
 
         class Datagram(socketserver.BaseRequestHandler):
@@ -86,6 +87,8 @@ class NameServer:
         kind = struct.unpack(">H", message[end:end + 2])[0]
         self.questions.append((name, kind, size_max))
         records, code = self.records(name, kind), self.fate(name)
+        if self.refuses_edns and len(message) > end + 4:
+            records, code = [], FORMERR
         if code is SILENT:
             return None
         body = b"".join(b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 1, len(data)) + data
