@@ -46,6 +46,7 @@ struct receiver {
     union socket_address sources[UDP_BATCH];
     struct packet_info destinations[UDP_BATCH];
     unsigned next, count; /* datagrams of the batch that were delivered, and that were read */
+    uint64_t read_at;     /* when the last round of deliveries ended */
     bool emptied;         /* the batch was not full, so the socket is drained */
     bool grown;           /* a datagram larger than USUAL_SIZE touched extra pages */
     bool active;          /* a callback is running */
@@ -353,6 +354,7 @@ static bool receive(struct udp *udp, bool flushes)
         deliver_next(udp);
     }
     in->active = false;
+    in->read_at = loop_now();
     if (in->freed) {
         udp_free(udp);
         return false;
@@ -370,11 +372,16 @@ bool udp_receive(struct udp *udp)
     return receive(udp, false);
 }
 
+/* Reading can use up a slice by itself. Reading again after that would double the time for which a
+ * flood delays the timers. */
 static void on_yield(void *context)
 {
     struct udp *udp = context;
     loop_on_yield(&udp->yield);
-    receive(udp, true);
+    if (loop_now() - udp->in.read_at >= LOOP_SLICE_NS)
+        receive(udp, true);
+    else
+        udp_flush(udp);
 }
 
 void udp_serve_on_yield(struct udp *udp)

@@ -65,7 +65,8 @@ void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram);
  * every 10 ms, which saves most of its wakeups. */
 void udp_set_urgent(struct udp *udp, bool is_urgent);
 
-/* From now on, the socket is also read and flushed whenever a long turn yields (loop_yield). */
+/* From now on, the socket is flushed whenever a long turn yields (loop_yield). It is also read then,
+ * unless that was done within the last LOOP_SLICE_NS. */
 void udp_serve_on_yield(struct udp *udp);
 
 /* Prepares the socket for clients that wait for a reply. It becomes urgent, and udp_reply can be

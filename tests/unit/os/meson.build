@@ -1,4 +1,4 @@
-wrapped = {'resolver': later_clock, 'service_manager': later_clock, 'tcp': later_clock,
+wrapped = {'resolver': later_clock, 'service_manager': later_clock, 'tcp': later_clock, 'udp_yield': later_clock,
   'udp': ['-Wl,--wrap=sendmmsg'], 'udp_send_buffer': ['-Wl,--wrap=sendmmsg'],
   'child_threads': ['-Wl,--wrap=syscall'],
   'file_syncer': ['-Wl,--wrap=fdatasync'],
@@ -7,7 +7,7 @@ wrapped = {'resolver': later_clock, 'service_manager': later_clock, 'tcp': later
 foreach name : ['background', 'child', 'child_threads', 'file_syncer', 'files', 'files_durability', 'hosts_file',
     'interfaces', 'loop', 'multicast', 'persistent_file', 'process',
     'process_tree', 'resolver', 'resolver_settings', 'service_manager', 'sockets', 'tcp', 'udp', 'udp_send_buffer',
-    'unix_socket']
+    'udp_yield', 'unix_socket']
   test('test_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [os, cmocka],
       link_args: wrapped.get(name, [])),
