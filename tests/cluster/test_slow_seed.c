@@ -5,6 +5,7 @@
 #include "virtual_network.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static struct network *network;
 static struct host *joiner;
@@ -54,6 +55,30 @@ TEST(slow_seed_gets_three_requests_and_is_not_reported_before_one_times_out)
     assert_false(host_logged(joiner, "Join failed"));
     network_run(network, SECONDS(2));
     assert_true(host_logged(joiner, "Join failed"));
+    network_free(network);
+}
+
+static bool failure_says(const char *text)
+{
+    uint64_t since;
+    const char *failure = serf_join_failure(joiner->serf, &since);
+    return failure && strstr(failure, text);
+}
+
+TEST(skipping_a_silent_seed_keeps_the_reason_of_the_last_real_failure)
+{
+    start(1, 1, 1);
+    network->links[0][1].write_size_max = 1; /* so that it does not close the connection either */
+    retry_join("10.0.0.1", on_machine);
+    network_run(network, SECONDS(11));
+    for (int second = 0; second < 100; second++) {
+        assert_true(failure_says("members answer on the port of bind"));
+        network_run(network, SECONDS(1));
+    }
+    assert_true(host_logged(joiner, "it has not answered the earlier attempts yet, retrying"));
+    network_kill(network, &network->hosts[0]);
+    network_run(network, SECONDS(100));
+    assert_true(failure_says("connection refused"));
     network_free(network);
 }
 

@@ -399,13 +399,15 @@ static void attempt_ended(struct serf *serf, const struct join *join)
     /* A slow seed node may still answer in time, so skipping it is no reason yet to report a failure
      * or to give up. */
     state->timed_out |= join->timed_out;
-    if (join->spared_a_seed && join->peers == 0 && !state->timed_out) {
+    bool was_held_back = join->spared_a_seed && join->peers == 0 && !join->timed_out;
+    if (was_held_back && !state->timed_out) {
         state->failures += join->reached == 0;
         return;
     }
     bool only_self = join->peers == 0 && join->reached > 0 &&
                      join->reached == join->contact_count && !join_has_unresolved(join);
-    record_failure(serf, join);
+    if (!was_held_back) /* The timeout that is on record says more than the skip. */
+        record_failure(serf, join);
     state->self_only_attempts = only_self ? state->self_only_attempts + 1 : 0;
     list_trust_attempt_ended(serf, join);
     if (join->peers > 0 || join->reached == 0)
