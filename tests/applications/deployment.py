@@ -1,8 +1,10 @@
 """Runs the replicas of an application, each beside its own agent."""
 
+import collections
 import concurrent.futures
 import contextlib
 import http.client
+import json
 import os
 import shutil
 import signal
@@ -53,6 +55,18 @@ class Replica:
         """Sends several requests at once, so that they spread over the workers. Returns the responses."""
         with concurrent.futures.ThreadPoolExecutor(BURST) as pool:
             return list(pool.map(lambda _: self.request("GET", path), range(BURST)))
+
+    def wait_cached(self, text, count=WORKERS):
+        """Waits until that many workers have served this text of the page "home" from their caches. Returns the workers."""
+        served = collections.Counter()
+
+        def cached():
+            served.update(self.burst("/pages/home"))
+            pages = [json.loads(response) for response, times in served.items() if times > 1]
+            workers = {page["worker"] for page in pages if page["text"] == text}
+            return len(workers) == count and workers, pages
+        self.wait_listening()
+        return wait_until(cached, f"every worker of {self.agent.name} has cached '{text}'")
 
     def stop(self):
         self.process.terminate()

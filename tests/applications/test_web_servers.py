@@ -1,7 +1,6 @@
 """The manual's web applications in real servers. Every page names the worker that has rendered it, and that load."""
 
 import collections
-import json
 import os
 import re
 import signal
@@ -49,19 +48,6 @@ def server(request, deployment):
     return SERVERS[request.param]
 
 
-def wait_cached(replica, server, text):
-    """Waits until every worker has served this text from its cache. Returns the workers."""
-    served = collections.Counter()
-
-    def cached():
-        served.update(replica.burst("/pages/home"))
-        pages = [json.loads(response) for response, count in served.items() if count > 1]
-        workers = {page["worker"] for page in pages if page["text"] == text}
-        return len(workers) == server.workers and workers, pages
-    replica.wait_listening()
-    return wait_until(cached, f"every worker of {replica.agent.name} has cached '{text}'")
-
-
 def test_an_application_serves_without_its_agent_and_caches_once_it_is_there(cluster, deployment, server):
     agent = cluster.prepare(OURS, "web-0")
     replica = deployment.start_beside(agent, server.command)
@@ -71,16 +57,16 @@ def test_an_application_serves_without_its_agent_and_caches_once_it_is_there(clu
     assert len(set(responses)) == len(responses)
     assert not deployment.ledger.entries()
     agent.start()
-    wait_cached(replica, server, "second")
+    replica.wait_cached("second", server.workers)
     deployment.ledger.wait_runner()
 
 
 def test_all_workers_hear_invalidations_and_one_runs_the_job_until_it_hands_over(deployment, server):
     replicas = deployment.start(server.command)
-    workers = [wait_cached(replica, server, "first") for replica in replicas]
+    workers = [replica.wait_cached("first", server.workers) for replica in replicas]
     for sender, text in zip(replicas, ("second", "third")):
         sender.request("PUT", "/pages/home", text)
-        assert [wait_cached(replica, server, text) for replica in replicas] == workers
+        assert [replica.wait_cached(text, server.workers) for replica in replicas] == workers
     for replica in replicas:
         wait_until(lambda: len(CALLBACK_ERROR.findall(replica.log())) >= 2 * server.workers, "each failed callback is logged")
 
@@ -93,7 +79,7 @@ def test_all_workers_hear_invalidations_and_one_runs_the_job_until_it_hands_over
 @pytest.mark.slow
 def test_a_server_that_shuts_down_sends_its_queued_invalidations(deployment, server):
     replica, = deployment.start(server.command, count=1)
-    wait_cached(replica, server, "first")
+    replica.wait_cached("first", server.workers)
     deployment.ledger.wait_runner()
     watcher = Api(replica.agent).watch("?event=invalidate:pages")
     unheard = {f"page-{number}" for number in range(20)}
@@ -111,7 +97,7 @@ def test_a_server_that_shuts_down_sends_its_queued_invalidations(deployment, ser
 @pytest.mark.slow
 def test_the_job_resumes_when_its_process_is_killed(deployment, server):
     """With --preload, that is the master. Its workers are suspended, so they would keep an inherited connection open."""
-    workers = {replica: wait_cached(replica, server, "first") for replica in deployment.start(server.command)}
+    workers = {replica: replica.wait_cached("first", server.workers) for replica in deployment.start(server.command)}
     runner = deployment.ledger.wait_runner()
     if "--preload" in server.command:
         for worker in workers[deployment.replicas[replica_of(runner)]]:
@@ -126,12 +112,12 @@ def test_a_worker_that_is_forked_while_the_job_runs_neither_runs_nor_stops_it(de
     replica, = deployment.start(server.command, count=1)
     master = deployment.ledger.wait_runner()
     assert pid_of(master) == replica.process.pid
-    old = wait_cached(replica, server, "first")
+    old = replica.wait_cached("first", server.workers)
     replica.process.send_signal(signal.SIGHUP)
     wait_until(lambda: not any(os.path.exists(f"/proc/{pid_of(worker)}") for worker in old), "the workers are replaced")
-    assert master not in wait_cached(replica, server, "first")
+    assert master not in replica.wait_cached("first", server.workers)
     replica.request("PUT", "/pages/home", "second")
-    wait_cached(replica, server, "second")
+    replica.wait_cached("second", server.workers)
     deployment.ledger.wait_runner()
     assert deployment.ledger.runners() == [master]
 
@@ -144,5 +130,5 @@ def test_a_hook_runs_the_job_of_a_preloaded_application_in_a_worker(deployment, 
                                          '    import app\n'
                                          '    app.cluster.job("consumer", app.consume)\n')
     replica, = deployment.start(server.command, count=1)
-    assert deployment.ledger.wait_runner() in wait_cached(replica, server, "first")
+    assert deployment.ledger.wait_runner() in replica.wait_cached("first", server.workers)
     deployment.ledger.assert_no_overlap()
