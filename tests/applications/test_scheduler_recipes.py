@@ -62,7 +62,6 @@ from apscheduler.schedulers.background import BackgroundScheduler
 render_home = str
 scheduler = BackgroundScheduler()
 scheduler.add_job(shop.consume_one, "cron", second="*")
-scheduler.start(paused=True)
 {code_block("../README.md", "cserf.connect()")}
 signal.pause()
 """)
