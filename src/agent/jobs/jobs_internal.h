@@ -42,6 +42,7 @@ struct local_job {
     struct election_member *members; /* only while job_members_observe runs */
     size_t member_count;
     bool has_met_rival;     /* another member has been a candidate or a claimant */
+    bool has_seen_claim;    /* another member has been a claimant */
     bool is_selected;       /* the local member matches the terms */
     struct job_state shown; /* by the local member, which differs if the tag is left out or taken */
 

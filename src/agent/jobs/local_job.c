@@ -57,12 +57,17 @@ static bool has_rivals(const struct local_job *job)
 
 /* An agent cannot tell whether it has had a previous instance, but its cluster can. If this member
  * is new and another one claims the job, waiting for that claim is enough. Otherwise, each rollout
- * that replaces all members within the stop timeout would leave the job without a runner. */
-static void rule_out_earlier_orphan(struct local_job *job)
+ * that replaces all members within the stop timeout would leave the job without a runner.
+ *
+ * The first peer may have just started too, and know nothing of a previous instance. So the rest of
+ * the cluster gets the job's delay to report one. */
+static void rule_out_earlier_orphan(struct local_job *job, uint64_t now)
 {
     const struct local_jobs *jobs = job->jobs;
-    if (jobs->joined_as_new && serf_swim_metrics(jobs->serf)->refutations == 0 &&
-        job->election.claims.count > 0 && job->published.role == JOB_ROLE_NONE)
+    job->has_seen_claim |= job->election.claims.count > 0;
+    bool is_new = jobs->joined_as_new && now >= jobs->joined_at + job->terms->delay &&
+                  serf_swim_metrics(jobs->serf)->refutations == 0;
+    if (is_new && job->has_seen_claim && job->published.role == JOB_ROLE_NONE)
         job->has_no_earlier_orphan = true;
 }
 
@@ -287,7 +292,7 @@ static void start_if_due(struct local_job *job, uint64_t now)
 void local_job_step(struct local_job *job, uint64_t now)
 {
     job->has_met_rival |= has_rivals(job);
-    rule_out_earlier_orphan(job);
+    rule_out_earlier_orphan(job, now);
     enum election_result result = hold_election(job, now);
     bool may_start = result == ELECTION_WON && job->published.role == JOB_ROLE_RUNNER &&
                      !may_have_orphan(job, now);

@@ -3,6 +3,8 @@
 
 #include "election.h"
 
+#include <stdio.h>
+
 #include "unit_test.h"
 
 /* Starts pods with one job, whose clients need almost all of the default stop timeout. Returns the
@@ -136,6 +138,51 @@ TEST(a_newcomer_waits_for_a_runner_whose_claim_vanished_before_it_joined)
     pod_add();
     world_run(SECONDS(40));
     assert_spread_over(3);
+    world_end();
+}
+
+/* Joins `pod` to `peer` at once, whatever its own attempts are waiting for. */
+static void join(struct pod *pod, const struct pod *peer)
+{
+    char address[32];
+    snprintf(address, sizeof address, "10.0.0.%u", (unsigned)peer->host->number + 1);
+    host_join(world.network, pod->host, address);
+}
+
+static void show_state(struct pod *pod, const char *value)
+{
+    assert_true(text_map_set(&pod->tags, span_text("job:shard-0"), span_text(value)));
+    pod_set_maintenance(pod, false); /* which publishes its tags */
+}
+
+TEST(a_restarted_agent_does_not_pass_for_new_because_its_first_peer_is_a_newcomer)
+{
+    struct pod *pod = start(2, ""), *witness = &world.pods[1 - pod->host->number];
+    pod_stop_workers(witness, FOREVER);
+    world_run(SECONDS(5));
+    pod_kill_agent(pod, 0);
+    struct pod *newcomer = pod_add();
+    pod_isolate(witness);
+    pod_stop_workers(newcomer, FOREVER);
+    show_state(newcomer, "running:5");
+    world_run(MILLISECONDS(100));
+    join(pod, newcomer);
+    world_run(MILLISECONDS(500));
+    network_heal(world.network);
+    join(pod, witness);
+    show_state(newcomer, "stopped");
+    assert_ptr_equal(runner_after(SECONDS(20)), pod);
+    assert_int_equal(pod->starts, 2);
+    world_end();
+}
+
+TEST(a_new_member_need_not_see_the_claim_for_long_to_be_spared_the_stop_timeout)
+{
+    struct pod *pod = start(1, "stop_timeout=30s"), *newcomer = pod_add();
+    world.options.stop_time = 0;
+    world_run(MILLISECONDS(500));
+    pod_delete(pod);
+    assert_ptr_equal(runner_after(SECONDS(5)), newcomer);
     world_end();
 }
 
