@@ -121,7 +121,7 @@ export interface Cache<Value> {
 
 /**
  * Works until the signal aborts, and settles once the work has stopped. If it returns earlier, the
- * process keeps the job until the signal aborts.
+ * process logs a warning and keeps the job. Nothing can stop work that it has left running.
  */
 export type Run = (signal: AbortSignal) => unknown;
 
@@ -142,7 +142,9 @@ export interface Filter {
 /** These mean what the flags of `serf run` mean, and have the same defaults. */
 export interface JobOptions extends Filter {
   alive?: number;
+  /** 0, or at least 100. */
   delay?: number;
+  /** At least 1,000. */
   stopTimeout?: number;
 }
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from agents import TIMEOUT_S, wait_until
+from agents import OURS, TIMEOUT_S, wait_until
 from client_apps import OTHER
 
 
@@ -46,6 +46,27 @@ def test_a_stop_that_fails_is_repeated_before_the_handover(apps, language, agent
     apps.wait_runner(among=[successor])
     assert apps.steps() == ["start", "stop", "start"]
     agent.wait_log("broken stop")
+
+
+@pytest.mark.parametrize("behavior", ["returns", "run"])
+def test_only_a_function_that_returns_before_it_is_told_to_stop_gets_a_warning(apps, language, agent, behavior):
+    """Its work would keep running after the job has moved."""
+    app = apps.start(language, agent)
+    app.job(behavior=behavior)
+    apps.wait_runner()
+    app("close_job", "scheduler")
+    app.wait_status(jobs={"scheduler": False})
+    assert ("has returned before it was told to stop" in app.log()) == (behavior == "returns")
+
+
+def test_a_job_logs_when_it_can_run_again(apps, language, cluster):
+    agent = cluster.prepare(OURS, "web-1")
+    app = apps.start(language, agent, ready=False)
+    app.job()
+    app.wait_log("cannot run in this process")
+    assert "again" not in app.log()
+    agent.start()
+    app.wait_log("can run in this process again")
 
 
 def test_likely_mistakes_are_logged(apps, language, agent):

@@ -105,7 +105,7 @@ def test_a_start_that_is_already_obsolete_starts_no_work(apps, app, agent, endin
 
 @pytest.mark.parametrize("cause", ["stop", "silence", "close"])
 def test_the_connection_stays_open_until_the_work_has_stopped(apps, app, agent, cause):
-    app.job(behavior="stops at the gate", stop_timeout=0.3)
+    app.job(behavior="stops at the gate", stop_timeout=1)
     job = agent.next("job")
     job.send(START)
     apps.wait_runner()

@@ -135,11 +135,16 @@ def test_async_functions_run_on_the_applications_loop(agent):
                     pages.get("other", on_loop)
                 except TypeError:
                     print("refused")
+                try:
+                    await pages.aget("other", str)
+                except TypeError as error:
+                    assert "needs an async loader" in str(error)
+                    print("refused")
             print("closed")
 
         asyncio.run(main())
     """)
-    assert (output, log) == (["refused", "stopped", "closed"], "")
+    assert (output, log) == (["refused", "refused", "stopped", "closed"], "")
 
 
 def test_an_async_job_ends_with_its_loop_and_works_without_one():
@@ -282,6 +287,22 @@ def test_node_refuses_arguments_that_it_would_silently_misread():
     """)
 
 
+def test_node_refuses_job_options_in_the_wrong_place_or_in_seconds():
+    _, log = run_script("node", None, """
+        const { throws } = require("node:assert");
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          const pair = { start() {}, stop() {} };
+          throws(() => cluster.job("wrong", { ...pair, alive: 2 }), /TypeError.*"alive" belongs in the third argument/);
+          throws(() => cluster.job("wrong", pair, { stopTimeout: 120 }), /RangeError.*120 milliseconds/);
+          throws(() => cluster.job("wrong", pair, { delay: 5 }), /RangeError.*5 milliseconds/);
+          cluster.job("right", { ...pair, timer: null }, { alive: 2, delay: 0, stopTimeout: 1000 });
+          cluster.job("right", new (class { delay = 5; start() {} stop() {} })(), { delay: 100 });
+          await cluster.close();
+        });
+    """)
+    assert log == ""
+
+
 def test_node_reports_each_change_of_the_connection_once(agent):
     output, _ = run_script("node", agent, """
         require("cserf").connect().then((cluster) => {
@@ -311,7 +332,7 @@ def test_python_refuses_a_job_that_could_never_run():
             cluster.job("right", run, tags={"role": "web"})
         cluster.close()
     """)
-    assert log == ""
+    assert all("has returned before it was told to stop" in line for line in log.splitlines())
 
 
 def test_a_python_job_reports_why_it_did_not_start_even_if_stop_fails_too(agent):

@@ -18,6 +18,9 @@ const { Watch, watchUrl } = require("./watch.js");
 
 const SEND_TIMEOUT_MS = 5000;
 const QUEUED_EVENTS_MAX = 16384;
+// Anything less is a number of seconds: gossip takes longer, and members publish their stop timeout in whole seconds.
+const DELAY_MIN_MS = 100;
+const STOP_TIMEOUT_MIN_MS = 1000;
 const NAME_SIZE_MAX = 128;
 // These two keep the request for the watch within the agent's limits.
 const WATCHED_NAMES_MAX = 200;
@@ -38,6 +41,11 @@ function rejectUnknown(options) {
 /** @param {number | undefined} milliseconds */
 function duration(milliseconds) {
   return milliseconds === undefined ? undefined : `${Math.round(milliseconds)}ms`;
+}
+
+/** @param {string} option @param {number} milliseconds @param {number} minimum */
+function checkMilliseconds(option, milliseconds, minimum) {
+  if (milliseconds < minimum) throw new RangeError(`${option} is ${milliseconds} milliseconds, but must be at least ${minimum}`);
 }
 
 /** @param {api.Payload} payload */
@@ -130,6 +138,8 @@ class Cluster extends Emitter {
   job(name, work, { service, tags, alive, delay, stopTimeout = 5000, ...unknown } = {}) {
     this.#checkOpen();
     rejectUnknown(unknown);
+    if (delay) checkMilliseconds("delay", delay, DELAY_MIN_MS);
+    checkMilliseconds("stopTimeout", stopTimeout, STOP_TIMEOUT_MIN_MS);
     const path = url("job", checked(name), { service, tags, alive, delay: duration(delay), stop_timeout: duration(stopTimeout) });
     return new Job(this.#agent, this.#logger, this.#jobs, { name, path, work, stopTimeout });
   }

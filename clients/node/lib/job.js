@@ -18,6 +18,17 @@ const { backOff, within } = require("./timers.js");
 const RUNNER_SILENCE_TIMEOUT_MS = 3000; // Other members count on a runner stopping after this time.
 const RETRY_INTERVAL_MS = 1000;
 const LIKELY_MISTAKES = ["unselected", "no-quorum", "tags-refused", "not-joined"];
+const OPTIONS = ["service", "tags", "alive", "delay", "stopTimeout"];
+
+/** @param {api.StartStop} work */
+function checkPair(work) {
+  if (typeof work?.start !== "function" || typeof work.stop !== "function") {
+    throw new TypeError("a job needs either a function to run, or an object with start() and stop()");
+  }
+  // An instance of a class, such as a scheduler, may well have a `delay` of its own.
+  const misplaced = work.constructor === Object && OPTIONS.find((option) => option in work);
+  if (misplaced) throw new TypeError(`"${misplaced}" belongs in the third argument: job(name, { start, stop }, options)`);
+}
 
 /** @param {api.StartStop} work @param {number} stopTimeoutMs @param {AbortSignal} signal */
 async function startAndStop(work, stopTimeoutMs, signal) {
@@ -61,9 +72,7 @@ class Job {
    * @param {{ name: string, path: string, work: api.Run | api.StartStop, stopTimeout: number }} job
    */
   constructor(agent, logger, openJobs, { name, path, work, stopTimeout }) {
-    if (typeof work !== "function" && (typeof work?.start !== "function" || typeof work.stop !== "function")) {
-      throw new TypeError("a job needs either a function to run, or an object with start() and stop()");
-    }
+    if (typeof work !== "function") checkPair(work);
     this.name = name;
     this.#logger = logger;
     this.#work = typeof work === "function" ? work : startAndStop.bind(undefined, work, stopTimeout);
@@ -111,6 +120,7 @@ class Job {
   /** @param {Agent} agent @param {string} path */
   async #standOnce(agent, path) {
     const stream = await agent.open("POST", path);
+    if (this.error) this.#logger.warn(`cserf: Job "${this.name}" can run in this process again`);
     this.error = undefined;
     try {
       const runId = await this.#standBy(stream);
@@ -167,6 +177,10 @@ class Job {
     let failure;
     try {
       await this.#work.call(undefined, stopping.signal);
+      if (!stopping.signal.aborted) {
+        this.#logger.warn(`cserf: Job "${this.name}" has returned before it was told to stop. If it has left work running, ` +
+          "such as a scheduler, that work will keep running when the job moves; wait for the signal, or use { start, stop }");
+      }
       await aborted; // The function may have left timers or listeners running.
     } catch (/** @type {any} */ error) {
       if (!stopping.signal.aborted || error?.name !== "AbortError") failure = inspect(error);

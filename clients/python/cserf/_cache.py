@@ -62,7 +62,10 @@ class Cache(Generic[Value]):
         value, ticket = self._look_up(key)
         if value is _MISSING:
             try:
-                value = await load()
+                loading = load()
+                if not inspect.isawaitable(loading):
+                    raise TypeError("aget() needs an async loader; use `cache.get(key, load)` for a plain one")
+                value = await loading
             finally:
                 self._finish_load(key, ticket, value)
         return value

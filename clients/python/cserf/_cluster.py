@@ -120,11 +120,12 @@ class Cluster:
         - def run(stopping), which works on its own thread until that threading.Event is set.
         - async def run(), which works until it is canceled.
 
-        If run() returns early, the process keeps the job. An exception is a failure, after which
-        the agent restarts or moves the job. The options are those of `serf run`, in seconds.
+        run() must not return while its work is running, because nothing could stop that work. If it
+        returns early, the process logs a warning and keeps the job. An exception is a failure, after
+        which the agent restarts or moves the job. The options are those of `serf run`, in seconds.
         """
         if run and not start and not stop:
-            work = partial(run_until_stopped, checked_run(Callback(run)))
+            work = partial(run_until_stopped, name, checked_run(Callback(run)))
         elif start and stop and not run:
             work = partial(start_and_stop, Callback(start), Callback(stop), stop_timeout)
         else:

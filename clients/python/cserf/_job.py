@@ -40,8 +40,11 @@ def checked_run(run: Callback) -> Callback:
     return run
 
 
-def run_until_stopped(run: Callback, stopping: StopSignal) -> None:
+def run_until_stopped(name: str, run: Callback, stopping: StopSignal) -> None:
     run(*_arguments(run, stopping), stopping=stopping)
+    if not stopping.is_set():
+        log.warning("Job %r has returned before it was told to stop. If it has left work running, such as a scheduler, that work "
+                    "will keep running when the job moves; wait for `stopping`, or use start= and stop=", name)
     stopping.wait()  # The function may have left threads or timers running.
 
 
@@ -145,6 +148,8 @@ class Job:
             connection.interrupt()
 
         with contextlib.closing(agent.open("POST", self._target)) as connection:
+            if self.error:
+                log.warning("Job %r can run in this process again", self.name)
             self.error = None
             run_id = self._stand_by(connection)
             if not run_id:
