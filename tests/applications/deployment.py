@@ -17,6 +17,7 @@ from task_ledger import TaskLedger
 
 WORKERS = 3
 GUNICORN = (sys.executable, "-m", "gunicorn", f"--workers={WORKERS}", "--bind=127.0.0.1:{port}", "app:app")
+UVICORN = (sys.executable, "-m", "uvicorn", f"--workers={WORKERS}", "--port={port}", "--no-access-log", "asgi:app")
 BURST = 4 * WORKERS
 
 

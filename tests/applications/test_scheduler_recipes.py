@@ -1,12 +1,13 @@
-"""The manual's recipes for APScheduler and node-cron, and the README's five lines, with a task every second."""
+"""The manual's recipes for APScheduler and node-cron, and the README's example, with a task every second."""
 
+import re
 import sys
 import time
 
 import pytest
 
 from agents import TIMEOUT_S, timeout_after, wait_until
-from deployment import GUNICORN, replaced
+from deployment import GUNICORN, UVICORN, replaced
 from manual import code_block
 from node_packages import link_node_packages
 from task_ledger import replica_of
@@ -27,14 +28,24 @@ def apscheduler(deployment):
     return GUNICORN
 
 
+def apscheduler_in_fastapi(deployment):
+    recipe = replaced(code_block(PAGE, "reports:app"), 'minute="*/5"', 'second="*"')
+    recipe = replaced(recipe, "run_scheduler)", f"run_scheduler, stop_timeout={STOP_TIMEOUT_S})")
+    deployment.write("asgi.py", replaced(recipe, "from shop", "from async_shop") + "app.router.lifespan_context = lifespan\n")
+    return UVICORN
+
+
 def node_cron(deployment):
-    link_node_packages(deployment.directory, "node-cron")
-    recipe = replaced(code_block(PAGE, "// scheduler.mjs"), "*/5 * * * *", "* * * * * *")
-    deployment.write("app.mjs", replaced(recipe, "\n});", f"\n}}, {{ stopTimeout: {STOP_TIMEOUT_S * 1000} }});"))
+    """The recipe replaces the consumer of the Express application."""
+    link_node_packages(deployment.directory, "express", "lru-cache", "node-cron")
+    application, count = re.subn(r'(?s)cluster\.job\("consumer".*?\n}\);\n', "", code_block(PAGE, "// node app.mjs"))
+    assert count == 1
+    recipe = replaced(code_block(PAGE, "// app.mjs: a scheduler"), "*/5 * * * *", "* * * * * *")
+    deployment.write("app.mjs", application + replaced(recipe, "\n});", f"\n}}, {{ stopTimeout: {STOP_TIMEOUT_S * 1000} }});"))
     return "node", "app.mjs"
 
 
-@pytest.mark.parametrize("recipe", [apscheduler, node_cron])
+@pytest.mark.parametrize("recipe", [apscheduler, apscheduler_in_fastapi, node_cron])
 def test_a_scheduler_finishes_its_task_before_it_moves_and_can_move_back(deployment, recipe):
     ledger = deployment.ledger
 

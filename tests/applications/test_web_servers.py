@@ -4,12 +4,11 @@ import collections
 import os
 import re
 import signal
-import sys
 
 import pytest
 
 from agents import OURS, TIMEOUT_S, wait_until
-from deployment import GUNICORN, WORKERS, hung, replaced
+from deployment import GUNICORN, UVICORN, WORKERS, hung, replaced
 from http_api import Api
 from manual import code_block
 from node_packages import link_node_packages
@@ -22,8 +21,7 @@ Server = collections.namedtuple("Server", "command workers")
 SERVERS = {
     "gunicorn": Server(GUNICORN, WORKERS),
     "gunicorn-preload": Server((*GUNICORN, "--preload"), WORKERS),
-    "uvicorn": Server((sys.executable, "-m", "uvicorn", f"--workers={WORKERS}", "--port={port}", "--no-access-log", "asgi:app"),
-                      WORKERS),
+    "uvicorn": Server(UVICORN, WORKERS),
     "express": Server(("node", "app.mjs"), 1),
     "node-cluster": Server(("node", "primary.mjs"), WORKERS)}
 CALLBACK_ERROR = re.compile(r"ZeroDivisionError: division|Error: a bad callback")
@@ -42,6 +40,7 @@ def server(request, deployment):
                      + "app.router.lifespan_context = lifespan\n")
     deployment.write("app.mjs", code_block(PAGE, "// node app.mjs")
                      + 'cluster.subscribe("invalidate:pages", async () => { throw new Error("a bad callback"); });\n')
+    deployment.write("primary.mjs", code_block(PAGE, "// node primary.mjs"))
     deployment.write("home", "first")
     if SERVERS[request.param].command[0] == "node":
         link_node_packages(deployment.directory, "express", "lru-cache")

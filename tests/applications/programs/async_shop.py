@@ -22,3 +22,10 @@ async def consume_one():
         shop.record("end")
         raise
     shop.record("end")
+
+
+async def send_report():
+    shop.record("begin")
+    while (shop.DATA / "hold").exists():
+        await asyncio.sleep(0.05)
+    shop.record("end")
