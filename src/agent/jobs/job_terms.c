@@ -22,7 +22,11 @@ static bool read_quorum(struct job_terms *terms, struct buffer *error)
     size_t digits = 0;
     if (!api_arguments_single(&terms->arguments, "alive", &text, error))
         return false;
-    terms->quorum = text.data ? 0 : 1;
+    if (!text.data) {
+        terms->quorum = 1;
+        return true;
+    }
+    terms->quorum = 0;
     while (digits < text.size && digits < DIGITS_MAX && digit_value(text.data[digits]) <= 9)
         terms->quorum = 10 * terms->quorum + digit_value(text.data[digits++]);
     if (digits < text.size || terms->quorum == 0)
