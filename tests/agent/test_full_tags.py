@@ -44,6 +44,7 @@ def test_a_stamp_that_does_not_fit_is_a_finding_only_for_a_strict_service(cluste
     wait_kinds(agent)
 
 
+@pytest.mark.slow
 def test_a_member_that_costs_a_strict_service_its_stamp_is_named(cluster, tmp_path):
     agent = cluster.agent(OURS, "web-1", profile="local", config=site_settings(tmp_path / "snapshot", SITES[:4], proxies=False))
     wait_kinds(agent)
@@ -53,6 +54,7 @@ def test_a_member_that_costs_a_strict_service_its_stamp_is_named(cluster, tmp_pa
     wait_kinds(agent)
 
 
+@pytest.mark.slow
 def test_a_job_whose_tag_is_refused_is_a_finding_until_it_fits_or_ends(cluster):
     agent = cluster.agent(OURS, "web-1", profile="local", config=CROWDED)
     old = old_agent(cluster, agent)
@@ -69,6 +71,7 @@ def test_a_job_whose_tag_is_refused_is_a_finding_until_it_fits_or_ends(cluster):
         wait_output(agent, "customer-portal-queue-scheduler +running on web-1", "status")
 
 
+@pytest.mark.slow
 def test_a_job_that_loses_its_tag_to_an_older_member_is_a_finding(cluster):
     agent = cluster.agent(OURS, "web-1", profile="local", config=CROWDED)
     with agent.background(*JOB):
@@ -77,6 +80,7 @@ def test_a_job_that_loses_its_tag_to_an_older_member_is_a_finding(cluster):
         assert wait_kinds(agent, "tags-full")[0]["job"] == "customer-portal-queue-scheduler"
 
 
+@pytest.mark.slow
 def test_every_agent_names_the_member_that_cannot_see_a_large_one(cluster, tmp_path):
     small = cluster.agent(OURS, "db-1", profile="local")
     old = old_agent(cluster, small)
@@ -93,6 +97,7 @@ def test_every_agent_names_the_member_that_cannot_see_a_large_one(cluster, tmp_p
     wait_kinds(large)
 
 
+@pytest.mark.slow
 def test_a_reload_that_trades_a_service_for_a_tag_is_applied_in_full(cluster):
     tags = {"note": "x" * 440}
     agent = cluster.agent(OURS, "web-1", profile="local", config={"tags": tags, "services": {"web": 8000, "a" * 40: 8001}})
@@ -101,6 +106,7 @@ def test_a_reload_that_trades_a_service_for_a_tag_is_applied_in_full(cluster):
     assert set(agent.members()["web-1"]["tags"]) == {"note", "zone", "svc:web"}
 
 
+@pytest.mark.slow
 def test_a_machine_whose_drain_an_older_member_would_miss_says_so(cluster):
     """With this note, the tags have 513 bytes during maintenance."""
     agent = cluster.agent(OURS, "web-1", profile="local", config={"tags": {"note": "x" * 468}, "services": {"web": 8000}})

@@ -166,6 +166,7 @@ def old_catch_up(agent):
     return done.stdout
 
 
+@pytest.mark.slow
 def test_an_older_agent_or_command_takes_no_kept_mark_for_that_of_the_later_release(fleet):
     a, old = fleet.start("ab")
     restart(old, previous_release(BEFORE_KEPT_MARKS))
@@ -178,6 +179,7 @@ def test_an_older_agent_or_command_takes_no_kept_mark_for_that_of_the_later_rele
     assert old.releases() == new.releases() == ["v0", "v1"]
 
 
+@pytest.mark.slow
 def test_a_mixed_fleet_keeps_the_mark_on_its_upgraded_machines_and_completes_a_deploy(fleet):
     a, old, c = start_with_a_straggler(fleet, "abc")
     restart(old, previous_release(BEFORE_KEPT_MARKS))
@@ -193,6 +195,7 @@ def test_a_mixed_fleet_keeps_the_mark_on_its_upgraded_machines_and_completes_a_d
     wait_until(lambda: a.agent.cli("members").count(":complete") == 4, "every instance is marked")
 
 
+@pytest.mark.slow
 def test_a_rollback_ignores_a_kept_mark_and_its_next_deploy_drops_it(fleet):
     def mark():
         return a.agent.members()["a"]["tags"]["serf:stamp:web"].partition(":")[2]

@@ -72,7 +72,7 @@ def restore_old_copy(machine):
     declare(machine, services)
 
 
-@pytest.mark.parametrize("history", ["complete", "canary", "older agent"])
+@pytest.mark.parametrize("history", ["complete", "canary", pytest.param("older agent", marks=pytest.mark.slow)])
 def test_only_a_catch_up_with_no_skip_reinstalls_a_service_that_was_declared_again(fleet, history):
     a, b = fleet.start("ab")
     if history == "canary":

@@ -68,6 +68,7 @@ def add_random_members(agent, rng, live_host):
     wait_until(lambda: ((seen := agent.statuses()) == statuses | {agent.name: "alive"}, seen), "some have left or failed")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_random_templates_give_the_same_bytes_as_in_the_last_release(cluster, tmp_path, seed):
     rng, released, template = random.Random(seed), previous_release(), tmp_path / "template"

@@ -116,6 +116,7 @@ def send_event(client, name):
     wait_until(accepted, f"the event {name} is accepted")
 
 
+@pytest.mark.slow
 def test_clients_that_never_read_use_bounded_memory_and_do_not_affect_others(cluster):
     agent = cluster.grow(OURS, "asked", log_level="info")
     cluster.grow(OURS, "other", join=[agent])

@@ -261,6 +261,7 @@ ROUTINE = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("operation", ROUTINE)
 def test_a_routine_operation_raises_no_alert(tmp_path, operation):
     check_alerts(tmp_path, ROUTINE[operation](), [], 90, "90m")
@@ -338,6 +339,7 @@ def test_a_failed_member_raises_an_alert_until_it_is_replaced(tmp_path, alive, f
     ("9x20 8 9x15 8x30", "0x20 1x14 0 0 1x14 0x10", True),
 ], ids=["replaced", "replaced at once", "replaced late", "both replaced", "not replaced", "one of two replaced",
         "another fails after the scale-down", "another fails after the first is reaped"])
+@pytest.mark.slow
 def test_around_a_scale_down_only_a_member_that_was_not_replaced_raises_an_alert(tmp_path, rules, alive, failed, fires):
     inputs = on_all_pods("serf_members", alive, status="alive") + on_all_pods("serf_members", failed, status="failed")
     check_alerts(tmp_path, inputs, ['alertname="SerfMembersFailed"'] * fires, 60, "1h", rules)

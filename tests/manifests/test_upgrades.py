@@ -74,7 +74,8 @@ def present(released, tmp_path_factory):
     return chart
 
 
-@pytest.mark.parametrize("flavor", FLAVORS)
+@pytest.mark.parametrize("flavor", [pytest.param(flavor, marks=() if flavor in ("plain", "all") else pytest.mark.slow)
+                                    for flavor in FLAVORS])
 def test_released_values_make_the_same_objects(released, present, flavor):
     """The defaults of each release, as a file that a user copied and kept, and every flavor of them."""
     for release in RELEASES:
@@ -134,7 +135,7 @@ def test_the_base_and_the_overlays_change_no_immutable_field(released):
                                                 for directory in (last, DIRECTORY)))
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", [*(pytest.param(older, marks=pytest.mark.slow) for older in RELEASES[:-1]), RELEASES[-1]])
 def test_services_lead_to_members_during_and_after_an_upgrade_of_the_base(released, release, tmp_path):
     """With a plain `kubectl apply`, which finds ports by their number only."""
     old, new = (parse(must("kubectl", "kustomize", directory / "base")) for directory in (released[release], DIRECTORY))

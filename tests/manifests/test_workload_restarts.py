@@ -23,7 +23,7 @@ from kube_objects import HTTP_PORT, agent_of
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, require_tools
 from sidecar import KINDS, application_chart, user_workload, variables_of, write_application, write_kustomization
 
-pytestmark = pytest.mark.unsharded
+pytestmark = [pytest.mark.slow, pytest.mark.unsharded]
 REPLICAS = 2
 CONCURRENT_FORMS = 8
 STATE_MOUNT = "/var/lib/serf"

@@ -10,6 +10,8 @@ import pytest
 
 from agents import REPOSITORY
 
+pytestmark = pytest.mark.slow  # Each test configures a build.
+
 MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.environ['PATH']}")
 
 

@@ -123,6 +123,7 @@ def not_owned_by_nobody(tree):
     return [path for path in tree.rglob("*") if (path.lstat().st_uid, path.lstat().st_gid) != (NOBODY, NOBODY)]
 
 
+@pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize("ending", ["exit 0", "exit 1", "kill -INT 0"])
 @pytest.mark.parametrize("target, tool", [("image", "build-image"), ("deb", "build-deb"), ("release", "build-release")])
@@ -159,6 +160,7 @@ def test_make_help_lists_every_target_with_the_everyday_ones_first(tree):
 # --- another C library ---
 
 
+@pytest.mark.slow
 def test_the_program_compiles_with_musl(tmp_path):
     """It is not linked, because Debian has none of the dependencies for musl. Their headers are copied."""
     if not shutil.which("musl-gcc") or not (ROOT / "build/compile_commands.json").is_file():

@@ -193,6 +193,7 @@ def test_cmake_rejects_an_incompatible_version(root, tmp_path, version):
     assert done.returncode != 0 and "compatible" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_meson_subproject_provides_the_library_and_nothing_else(pkg_config, tmp_path):
     project = new_project(tmp_path / "web", "meson.build", documented("meson"))
     (project / "subprojects").mkdir()

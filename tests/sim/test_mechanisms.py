@@ -25,6 +25,7 @@ def violation(mechanism, seed, *options):
     return json.loads(simulate("--format", "json", "--seed", str(seed), *options, f"needs-{mechanism}").stdout)["violation"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mechanism", MECHANISMS)
 def test_scenario_passes_with_its_mechanism_and_fails_without_it(mechanism):
     for seed in SEEDS:

@@ -19,6 +19,7 @@ def violation(directory, text, *options):
     return json.loads(done.stdout)["violation"]
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 @pytest.mark.parametrize("name, members", [
     ("form", 12), ("cold-start", 12), ("wave", 12), ("split-at-start", 6), ("rolling-restart", 8), ("restart-same-address", 12),

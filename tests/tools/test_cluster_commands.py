@@ -32,6 +32,7 @@ def test_a_second_up_does_nothing_and_says_so(cluster):
     assert [pod["pid"] for pod in cluster.look()["pods"]] == [pod["pid"] for pod in before]
 
 
+@pytest.mark.slow
 def test_two_ups_at_the_same_time_make_one_cluster(cluster):
     other = cluster.start("up", "--binary", BINARY, "--replicas", "2")
     cluster.up("--replicas", "2")
@@ -66,6 +67,7 @@ def test_each_replica_looks_like_a_pod(cluster):
     assert first[0].endswith("/boot"), "the agent itself is process 1"
 
 
+@pytest.mark.slow
 def test_partitions_work_without_sbin_in_the_path(cluster, monkeypatch):
     """An ordinary user's PATH on Debian does not lead to nft."""
     cluster.up("--replicas", "0")
@@ -115,6 +117,7 @@ def test_the_first_replica_finds_nobody_and_is_still_found_by_the_second(cluster
     assert cluster.look()["one_cluster"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["namespaces", "loopback"])
 def test_a_reference_agent_started_by_hand_joins_and_is_seen(cluster, mode, hashicorp_serf):
     up = cluster.command("up", "--mode", mode, "--replicas", "2", "--binary", BINARY)
@@ -149,6 +152,7 @@ def page_of(cluster):
         return name, answer.read().decode()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["namespaces", "loopback"])
 def test_the_page_of_the_oldest_replica_is_reached_from_outside(cluster, mode):
     up = cluster.command("up", "--mode", mode, "--replicas", "2", "--binary", BINARY)
@@ -162,6 +166,7 @@ def test_the_page_of_the_oldest_replica_is_reached_from_outside(cluster, mode):
     assert page_of(cluster)[0] == second
 
 
+@pytest.mark.slow
 def test_a_frozen_replica_fails_and_returns(cluster):
     cluster.up("--replicas", "3")
     first, _, last = cluster.replicas()
@@ -173,6 +178,7 @@ def test_a_frozen_replica_fails_and_returns(cluster):
     wait_for(lambda: cluster.statuses(first)[last] == "alive", "it is back", timeout_s=60)
 
 
+@pytest.mark.slow
 def test_serf_runs_against_the_cluster_without_a_pod_name(cluster):
     cluster.up("--replicas", "2")
     assert cluster.must("serf", "members", "-format={{name}}").split() == sorted(cluster.replicas())
@@ -200,6 +206,7 @@ def run_tour(cluster):
     return output
 
 
+@pytest.mark.slow
 def test_the_tour_cleans_up_after_ctrl_c_in_its_partition_and_then_runs_to_a_healthy_end(cluster):
     cluster.up("--replicas", "4")
     if cluster.look()["mode"] != "namespaces":
@@ -225,6 +232,7 @@ def test_without_namespaces_the_service_and_the_job_of_the_tour_end_with_the_clu
     assert not any(is_running(pid) for pid in pids)
 
 
+@pytest.mark.slow
 def test_two_clusters_do_not_disturb_each_other(cluster, tmp_path):
     other = LocalCluster(tmp_path / "other")
     try:
@@ -248,6 +256,7 @@ def test_down_lets_everyone_leave_and_leaves_nothing_behind(cluster):
     assert "no local cluster runs here" in cluster.command("scale", "3").stderr
 
 
+@pytest.mark.slow
 def test_a_dead_supervisor_takes_its_replicas_along_and_is_replaced(cluster):
     cluster.up("--replicas", "2")
     pids = [pod["pid"] for pod in cluster.look()["pods"]]

@@ -12,6 +12,7 @@ def seconds(output):
     return float(re.findall(r"one cluster of \d+ after ([\d.]+) s", output)[-1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("start", range(STARTS))
 @pytest.mark.parametrize("replicas", [5, 20])
 def test_started_at_once_they_become_one_cluster(cluster, record_property, replicas, start):

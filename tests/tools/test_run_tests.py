@@ -15,7 +15,7 @@ from testrunner import cpus, reaper, schedule, suites, threads
 from testrunner.artifacts import ARTIFACTS
 from testrunner.tally import Tally
 
-pytestmark = pytest.mark.unsanitized  # it runs no agent
+pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]  # It runs no agent.
 
 STALLS_ONCE = """
 import time

@@ -10,7 +10,7 @@ import pytest
 from agents import TIMEOUT_S, wait_until
 from runner_tree import add_tool, run, write
 
-pytestmark = pytest.mark.unsanitized  # it runs no agent
+pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]  # It runs no agent.
 
 # Files in control/, which is not part of the source, make a step fail, skip or hang.
 STEP = """import os, time, pytest
