@@ -1,14 +1,16 @@
-"""Measures how long the running HAProxy of each site takes to drop an instance that is drained.
+"""Measures how long the running HAProxy of each site takes to drop an instance that is drained, and what that costs.
 
 The machines share the test's clock, so the times in their journals can be compared with what the test sees."""
 
 import collections
 import contextlib
 import math
+import os
 import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any, Iterable, Iterator, NamedTuple
 
 from agents import wait_until
@@ -33,6 +35,15 @@ def reloads_since(machine: Any, began: float) -> dict[str, int]:
     """Returns how often each proxy has been reloaded, and omits those that have not."""
     journal = journal_since(machine, began, "serf-proxy@*")
     return dict(collections.Counter(re.findall(r"Reloading .*HAProxy in front of ([\w-]+)", journal)))
+
+
+def cpu_seconds(machine: Any) -> float:
+    """Returns the CPU time of the machine's processes since its boot, including those that have exited."""
+    ticks = 0
+    for path in Path(f"/proc/{machine.init}/root/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):
+            ticks += sum(map(int, path.read_bytes().rpartition(b")")[2].split()[11:15]))  # utime to cstime
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 class Proxies:

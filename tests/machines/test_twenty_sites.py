@@ -9,7 +9,7 @@ import time
 import pytest
 
 from agents import timeout_after, wait_until
-from drain_lags import DRAIN_S, following_proxies, reloads_since
+from drain_lags import DRAIN_S, cpu_seconds, following_proxies, reloads_since
 from machine import booted, on_each
 from manual import code_block
 from many_sites import JOBS, SITES, TAGS, commit
@@ -146,6 +146,23 @@ def test_every_proxy_follows_within_the_drain_through_a_reboot_and_several_deplo
     assert len(lags) == len(SITES) + len(deployed) * len(sites.machines)
     assert not [lag for lag in lags if lag.seconds > DRAIN_S]
     assert reloads.keys() == set(deployed), "only the proxies of the deployed sites reload"
+
+
+def test_the_drain_of_a_machine_reloads_each_proxy_once(sites, record_property):
+    """Also measures what a change costs: lb-1's CPU time for some seconds after it, minus that for as long before it."""
+    def cpu_during(command):
+        before = cpu_seconds(sites.lb)
+        sites.webs[0].must(command)
+        time.sleep(2 * DRAIN_S)
+        return cpu_seconds(sites.lb) - before
+
+    for flag, serving in (("-enable", [sites.lb, sites.webs[1]]), ("-disable", sites.machines)) * 2:
+        idle, began = cpu_during("true"), time.time()
+        busy = cpu_during(f"sudo serf maint {flag}")
+        with following_proxies(sites.lb, SITES) as proxies:
+            proxies.wait_servers(serving)
+        assert reloads_since(sites.lb, began) == dict.fromkeys(SITES, 1)
+        record_property("CPU seconds per proxy:", round((busy - idle) / len(SITES), 2))
 
 
 def test_a_machine_that_missed_a_deploy_serves_only_the_other_sites_until_it_catches_up(sites):
