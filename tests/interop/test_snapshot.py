@@ -28,6 +28,7 @@ def test_a_restarted_agent_finds_the_members_that_its_snapshot_names(mixed_clust
                                                                      before, after):
     path = tmp_path / "snapshot"
     agent, _ = grown(mixed_cluster, before, path)
+    mixed_cluster.wait_caught_up()  # Late gossip about the joins would tell the restarted agent of its peers first.
     if before.is_hashicorp_serf:
         agent.terminate()
     else:
