@@ -130,10 +130,18 @@ class Proxy:
                         f"http {{ access_log off; {paths} include {self.config}; }}", "utf-8")
         return [program, "-e", "stderr", "-c", str(main)]
 
+    def _reload_command(self, pid: int) -> str:
+        """HAProxy ignores the signal until an earlier reload is over. The unit of `serf setup proxy` therefore repeats it,
+        and this command waits instead, so that the reloads can be counted."""
+        loaded, requested = (f"$(grep -c '{line}' '{self.log}')" for line in (LOADED, RELOAD_REQUESTED))
+        catches_usr2 = f"grep -q '^SigCgt:.*[89a-f]..$' /proc/{pid}/status"
+        wait = f"until [ {loaded} -gt {requested} ] && {catches_usr2}; do sleep 0.05; done; "
+        return f"{'' if self.recipe.setup_flags is None else wait}echo {RELOAD_REQUESTED} >>'{self.log}'; kill -USR2 {pid}"
+
     def _render_flags(self, pid: int) -> list[str]:
         """The signals are what `systemctl reload` sends."""
         if self.recipe.program == "haproxy":
-            return [f'-check={self.executable} -c -f "$1"', f"-run=echo {RELOAD_REQUESTED} >>'{self.log}'; kill -USR2 {pid}"]
+            return [f'-check={self.executable} -c -f "$1"', f"-run={self._reload_command(pid)}"]
         return [f"-check={nginx_check(self.directory)}", f"-run=kill -HUP {pid}"] if self.recipe.program == "nginx" else []
 
     @contextlib.contextmanager
