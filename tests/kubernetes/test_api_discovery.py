@@ -1,5 +1,6 @@
 """Agents that find each other by asking the API server: `-retry-join "provider=k8s ..."`."""
 
+import json
 import re
 import time
 from pathlib import Path
@@ -177,16 +178,16 @@ def peak_mib(agent):
 
 @pytest.mark.parametrize("count, kilobytes", [(50, 70), (60, 200), (4, 1400)])
 def test_large_pods_are_found_with_little_memory(pods, count, kilobytes):
-    """Most of a large pod is managedFields, whose many tiny values are the worst case for a parser."""
-    managed = [{"manager": "controller", "fieldsV1": {f"f:{number:05}": {} for number in range(kilobytes * 1000 // 15)}}]
-    answer = pods.server.answer
+    """Most of a large pod is managedFields, whose many tiny values are the worst case for a parser. They are encoded in
+    advance, because a busy machine would otherwise take longer to encode a page than the agent waits for it."""
+    fields = {f"f:{number:05}": {} for number in range(kilobytes * 1000 // 15)}
+    managed = json.dumps([{"manager": "controller", "fieldsV1": fields}])
 
-    def with_managed_fields(*request):
-        page = answer(*request)
+    def with_managed_fields(page):
         for pod in page["items"]:
-            pod["metadata"]["managedFields"] = managed
-        return page
-    pods.server.answer = with_managed_fields
+            pod["metadata"]["managedFields"] = "MANAGED"
+        return json.dumps(page).replace('"MANAGED"', managed)
+    pods.server.encode = with_managed_fields
     for number in range(count - 1):
         pods.server.set_pod("default", f"a-{number}", labels={"app": "serf", "tier": "a"}, phase="Pending")
     pods.list(pods.cluster.agent(OURS, "last-in-the-list"))

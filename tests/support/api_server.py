@@ -197,7 +197,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         try:
             answer = owner.answer(method, parts.path, query, self.headers, sent)
             request.status = 200
-            self.send(200, json.dumps(answer).encode())
+            self.send(200, owner.encode(answer).encode())
         except Refused as refused:
             request.status = refused.code
             self.send_status(refused.code, refused.reason, refused.message)
@@ -268,6 +268,7 @@ class ApiServer:
         self.token, self.tokens = token, {token}  # the token handed out, and those accepted
         self.allow = None  # [(verb, resource, namespace, name or None)]; None: everything
         self.fault = None
+        self.encode = json.dumps
         self.requests, self.handshake_failures = [], []
         self.page_max = 500
         self.expire_pages = 0  # so many continue tokens are refused as too old
