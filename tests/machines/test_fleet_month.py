@@ -113,7 +113,17 @@ class Month:
                     if result.started > self.obsolete_since.get(result.body.partition(" ")[0], result.started)]
         assert not self.requests.errors()
 
+    def wait_for_the_member_lists(self):
+        """The proxy drops a lost machine as soon as it is unreachable, but it owns its keys until it has failed."""
+        wanted = {machine.name for machine in (self.group.lb, *self.group.running)}
+        for machine in self.group.running:
+            def agrees():
+                alive = set(machine.must("sudo serf members -status=alive -format='{{name}}'").split())
+                return alive == wanted, alive
+            wait_until(agrees, f"{machine.name} lists {sorted(wanted)} as alive")
+
     def check_the_nightly_job(self):
+        self.wait_for_the_member_lists()
         outputs = on_each(self.group.running,
                           lambda machine: machine.must("sudo serf run -if-owner -service=web report -- echo reported"))
         assert "".join(outputs).count("reported") == 1
