@@ -114,7 +114,7 @@ class Month:
         assert not self.requests.errors()
 
     def wait_for_the_member_lists(self):
-        """The proxy drops a lost machine as soon as it is unreachable, but it owns its keys until it has failed."""
+        """The proxy drops a lost machine as soon as it is unreachable, but the machine owns its keys until it has failed."""
         wanted = {machine.name for machine in (self.group.lb, *self.group.running)}
         for machine in self.group.running:
             def agrees():
