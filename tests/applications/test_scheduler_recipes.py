@@ -14,7 +14,7 @@ from task_ledger import replica_of
 
 pytestmark = pytest.mark.unsanitized
 
-PAGE = "client-libraries.md"
+PAGE = "schedulers.md"
 # Long enough for a successor to begin a task, if the job were handed over too early. The stop timeout is far longer.
 HOLD_S = 5
 STOP_TIMEOUT_S = 15
@@ -38,7 +38,8 @@ def apscheduler_in_fastapi(deployment):
 def node_cron(deployment):
     """The recipe replaces the consumer of the Express application."""
     link_node_packages(deployment.directory, "express", "lru-cache", "node-cron")
-    application, count = re.subn(r'(?s)cluster\.job\("consumer".*?\n}\);\n', "", code_block(PAGE, "// node app.mjs"))
+    express = code_block("client-libraries.md", "// node app.mjs")
+    application, count = re.subn(r'(?s)cluster\.job\("consumer".*?\n}\);\n', "", express)
     assert count == 1
     recipe = replaced(code_block(PAGE, "// app.mjs: a scheduler"), "*/5 * * * *", "* * * * * *")
     deployment.write("app.mjs", application + replaced(recipe, "\n});", f"\n}}, {{ stopTimeout: {STOP_TIMEOUT_S * 1000} }});"))
