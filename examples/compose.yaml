@@ -5,7 +5,7 @@
 # http://localhost:8080/ is proxied to the web UI of one of the members, which stands in for your web server.
 services:
   serf:
-    image: cserf:0.14.0
+    image: cserf:0.15.0
     environment:
       SERF_AGENT_RETRY_JOIN: serf
       SERF_AGENT_FAILOVER_TIME: 500ms
@@ -28,14 +28,14 @@ services:
 
   # The local agent for `serf render`. It declares no service, so it is not a backend.
   agent:
-    image: cserf:0.14.0
+    image: cserf:0.15.0
     environment:
       SERF_AGENT_RETRY_JOIN: serf
       SERF_AGENT_FAILOVER_TIME: 500ms
 
   # Rewrites the configuration when the members change, and signals HAProxy (PID 1 of the balancer) to reload it.
   render:
-    image: cserf:0.14.0
+    image: cserf:0.15.0
     user: root
     command: [serf, render, "-run=kill -USR2 1", /haproxy.cfg.tmpl, /shared/haproxy.cfg]
     network_mode: service:agent

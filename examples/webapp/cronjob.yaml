@@ -14,7 +14,7 @@ spec:
           restartPolicy: Never
           containers:
             - name: refresh
-              image: cserf:0.14.0
+              image: cserf:0.15.0
               command:
                 - /bin/sh
                 - -c

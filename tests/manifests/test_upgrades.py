@@ -17,14 +17,14 @@ from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b5961f4", "20f2eb7", "a4d1bbc", "884c1b2",
-            "48fa0e0", "c7011ec", "ffb15b1", "de4d365")
+            "48fa0e0", "c7011ec", "ffb15b1", "de4d365", "c56f87c")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
                        r"StatefulSet/[^/]+/spec/(serviceName|podManagementPolicy|volumeClaimTemplates/\d+/(metadata|spec)/.*)|"
                        r"Service/[^/]+/spec/clusterIP|(Cluster)?RoleBinding/[^/]+/roleRef/.*|Secret/[^/]+/type")
 # These have been corrected since the last release. `make release-check` runs that release's tests of the alerts on them.
-CORRECTED = ("SerfJobFailing/expr", "SerfJobFailing/for", "SerfJobFailing/annotations/description")
+CORRECTED = ()
 
 
 @pytest.fixture(scope="module")

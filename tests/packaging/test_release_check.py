@@ -92,3 +92,9 @@ def test_this_tree_passes():
     if "this clone does not have the last release" in done.stderr:
         pytest.skip(done.stderr)
     assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("text, is_outdated", [("image: cserf:1.9.0", True), ("jobs need cserf 1.9.0 or later", False)])
+def test_an_old_version_is_reported_unless_it_is_a_minimum(check, text, is_outdated):
+    done = check(files={"docs/jobs.md": text})
+    assert ("docs/jobs.md has a different version" in done.stderr) == is_outdated

@@ -26,9 +26,9 @@ from testrunner.tally import ALL, ROOT, Tally, run
 ACCEPTED = os.path.join(ROOT, "tests", "accepted_differences.txt")
 # These files test that release's source tree, developer tools or artifacts, and not the program.
 NOT_OF_THE_PROGRAM = ("tests/lint/*", *(f"*/test_{name}.py" for name in """
-    accepted_differences alerts assertions base_and_chart build_flags build_released chart* compose dependencies dist
-    dockerfile image* install* manifests mechanisms mutate other_systems protocol_pages publishing real_* release
-    release_archive release_arm* release_check release_files released_* run_fuzzers run_tests* scenarios simulator
+    accepted_differences alerts assertions base_and_chart build_flags build_released chart* client_packages compose
+    dependencies dist dockerfile image* install* manifests mechanisms mutate other_systems protocol_pages publishing real_*
+    release release_archive release_arm* release_check release_files released_* run_fuzzers run_tests* scenarios simulator
     tarball_script upgrade_script upgrades walkthrough written_settings""".split()))
 # In this file, only the tests with this fixture install a package. The others compare it with the source, or run make.
 PACKAGE_TESTS, INSTALLING_FIXTURE = "tests/packaging/test_packages.py", "debian"
