@@ -30,6 +30,8 @@ export interface ConnectOptions {
 export interface Logger {
   warn(message: string): void;
   error(message: string): void;
+  /** Gets routine messages, such as why a job stands by. They are never written to `console`. */
+  info?(message: string): void;
 }
 
 export interface Cluster extends EventEmitter {
@@ -42,7 +44,7 @@ export interface Cluster extends EventEmitter {
    * Returns a cache that empties `store` and keeps its values there. The event "invalidate:NAME"
    * drops the key in its payload, or all keys if it has none.
    */
-  cache<Value>(name: string, store: Store<Value>): Cache<Value>;
+  cache<Value>(name: string, store: Store<Value>, options?: CacheOptions): Cache<Value>;
 
   /**
    * Makes this process a candidate for a job that one process of the cluster runs at a time. An
@@ -90,6 +92,11 @@ export interface Cluster extends EventEmitter {
   on(event: "reset", listener: (reason: string) => void): this;
   /** `connected` has changed. */
   on(event: "connect" | "disconnect", listener: () => void): this;
+}
+
+export interface CacheOptions {
+  /** Concurrent misses of one key wait for one load, instead of each calling its own loader. */
+  shareLoads?: boolean;
 }
 
 /** A synchronous store, such as a Map or an LRUCache. */
@@ -146,6 +153,8 @@ export interface JobOptions extends Filter {
   delay?: number;
   /** At least 1,000. */
   stopTimeout?: number;
+  /** A healthy runner keeps the job when members are added. This suits a scheduler. */
+  sticky?: boolean;
 }
 
 export interface Job {
@@ -154,6 +163,8 @@ export interface Job {
   readonly running: boolean;
   /** The reason why this process cannot be a candidate at the moment. */
   readonly error: CserfError | undefined;
+  /** While this process stands by, the agent's code for that, such as "other-member" or "agent-starting". */
+  readonly reason: string | undefined;
   /** Stops the work, hands the job over, and withdraws. Waits for up to `stopTimeout`. */
   close(): Promise<void>;
 }
@@ -226,7 +237,7 @@ export class CserfError extends Error {
    * An error code of the agent's HTTP API, or one of these:
    * - unreachable: There is no connection to the agent, so nothing was sent.
    * - disconnected: The agent hangs or has closed the connection. It may have acted on the request.
-   * - agent-too-old: The agent does not support jobs.
+   * - agent-too-old: The agent does not support jobs, or not sticky ones.
    * - closed: The application has closed the cluster.
    */
   readonly code: string;

@@ -108,6 +108,7 @@ const commands = {
     const timing = { delay: delay * 1000, stopTimeout: stopTimeout * 1000 };
     jobs[name] = cluster.job(name, behavior === "returns" ? start : work, { ...options, ...timing });
   },
+  reason: (name) => jobs[name].reason,
   close_job(name) {
     jobs[name].close();
   },

@@ -128,6 +128,9 @@ class Commands:
             work = {"run": lambda stopping: start()}
         jobs[name] = cluster.job(name, **work, **options)
 
+    def reason(name):
+        return jobs[name].reason
+
     def close_job(name):
         threading.Thread(target=jobs[name].close).start()
 

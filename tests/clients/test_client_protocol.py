@@ -8,6 +8,7 @@ import signal
 import socket
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qs
 
 import pytest
 
@@ -49,6 +50,9 @@ class Request(BaseHTTPRequestHandler):
         self.wfile.write(f"HTTP/1.1 {status} Status\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
         self.done.set()
         return self.body
+
+    def parameters(self):
+        return parse_qs(self.path.partition("?")[2])
 
     def hang_up(self):
         self.connection.shutdown(socket.SHUT_RDWR)
@@ -191,3 +195,35 @@ def test_a_silent_watch_is_resumed_after_its_last_complete_record(apps, app, age
     app.wait_status(cached=["home"])
     assert agent.next("watch").headers["Last-Event-ID"] == "a-1"
     assert app("status")["cached"] == []
+
+
+def test_every_option_of_a_job_reaches_the_agent_and_none_is_invented(app, agent):
+    app.job(service="web", tags={"zone": "a|b", "role": "web.*"}, alive=3, delay=4, stop_timeout=60, sticky=True)
+    assert agent.next("job").parameters() == {"service": ["web"], "tag": ["role=web.*", "zone=a|b"], "alive": ["3"],
+                                              "delay": ["4000ms"], "stop_timeout": ["60000ms"], "sticky": ["true"]}
+    app.job("shard", sticky=False)
+    assert sorted(agent.next("job").parameters()) == ["delay", "stop_timeout"]
+    with pytest.raises(ClientError, match="TypeError.*sticky must be"):
+        app.job("wrong", sticky="false")
+
+
+def test_a_job_without_a_runner_warns_once_for_each_reason_and_episode(apps, app, agent):
+    def warnings_after(*records):
+        """A reason that ends in "!" has `no_runner`."""
+        before = len(app.log().splitlines())
+        for reason in records:
+            record = {"event": "standby", "reason": reason.rstrip("!"), "message": f"because {reason.rstrip('!')}"}
+            job.send({**record, "no_runner": True} if reason.endswith("!") else record)
+        job.send({"event": "standby", "reason": f"after {records}"})
+        app.wait("reason", "scheduler", until=lambda reason: reason == f"after {records}")
+        return [line.rpartition(" ")[2] for line in app.log().splitlines()[before:]]
+
+    app.job()
+    job = agent.next("job")
+    assert warnings_after("other-member", "handover") == []
+    assert warnings_after("agent-starting", "agent-starting!", "handover!", "agent-starting!") == ["agent-starting", "handover"]
+    assert warnings_after("failed!", "failed", "failed!") == ["failed", "failed"]
+    assert warnings_after("no-quorum", "no-quorum!", "no-quorum", "no-quorum!", "handover!", "no-quorum!") == ["no-quorum", "handover"]
+    job.send(START)
+    apps.wait_runner()
+    assert app("reason", "scheduler") is None

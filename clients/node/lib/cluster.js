@@ -38,6 +38,12 @@ function rejectUnknown(options) {
   if (name) throw new TypeError(`unknown option "${name}"`);
 }
 
+/** @param {string} option @param {unknown} value */
+function checkFlag(option, value) {
+  // "false" from the environment would turn the option on.
+  if (typeof value !== "boolean") throw new TypeError(`${option} must be true or false, not ${inspect(value)}`);
+}
+
 /** @param {number | undefined} milliseconds */
 function duration(milliseconds) {
   return milliseconds === undefined ? undefined : `${Math.round(milliseconds)}ms`;
@@ -95,8 +101,7 @@ class Cluster extends Emitter {
   constructor({ address, token, standalone = false, logger = console, ...unknown }) {
     super(logger);
     rejectUnknown(unknown);
-    // "false" from the environment would run every job everywhere.
-    if (typeof standalone !== "boolean") throw new TypeError(`standalone must be true or false, not ${inspect(standalone)}`);
+    checkFlag("standalone", standalone);
     address ||= process.env.SERF_RPC_ADDR || "127.0.0.1:7373";
     token ||= process.env.SERF_RPC_AUTH || "none";
     this.#agent = standalone ? new Standalone((record) => void this.#watch.emit("record", record)) : new Agent(address, token);
@@ -121,8 +126,9 @@ class Cluster extends Emitter {
   }
 
   /** @type {api.Cluster["cache"]} */
-  cache(name, store) {
+  cache(name, store, { shareLoads = false } = {}) {
     this.#checkOpen();
+    checkFlag("shareLoads", shareLoads);
     const eventName = `invalidate:${checked(name)}`;
     if (![store?.get, store?.set, store?.delete, store?.clear].every((method) => typeof method === "function")) {
       throw new TypeError("a cache needs a store with get, set, delete and clear, such as a Map");
@@ -135,13 +141,15 @@ class Cluster extends Emitter {
   }
 
   /** @type {api.Cluster["job"]} */
-  job(name, work, { service, tags, alive, delay, stopTimeout = 5000, ...unknown } = {}) {
+  job(name, work, { service, tags, alive, delay, stopTimeout = 5000, sticky = false, ...unknown } = {}) {
     this.#checkOpen();
     rejectUnknown(unknown);
     if (delay) checkMilliseconds("delay", delay, DELAY_MIN_MS);
     checkMilliseconds("stopTimeout", stopTimeout, STOP_TIMEOUT_MIN_MS);
-    const path = url("job", checked(name), { service, tags, alive, delay: duration(delay), stop_timeout: duration(stopTimeout) });
-    return new Job(this.#agent, this.#logger, this.#jobs, { name, path, work, stopTimeout });
+    checkFlag("sticky", sticky);
+    const timing = { delay: duration(delay), stop_timeout: duration(stopTimeout) };
+    const path = url("job", checked(name), { service, tags, alive, ...timing, sticky: sticky || undefined });
+    return new Job(this.#agent, this.#logger, this.#jobs, { name, path, work, stopTimeout, sticky });
   }
 
   /** @type {api.Cluster["peers"]} */

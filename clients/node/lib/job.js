@@ -12,7 +12,7 @@ const { CserfError, toCserfError } = require("./errors.js");
 const { backOff, within } = require("./timers.js");
 
 /** @import * as api from ".." */
-/** @import { Stream } from "./agent.js" */
+/** @import { Json, Stream } from "./agent.js" */
 /** @import { Standalone } from "./standalone.js" */
 
 const RUNNER_SILENCE_TIMEOUT_MS = 3000; // Other members count on a runner stopping after this time.
@@ -20,14 +20,17 @@ const RETRY_INTERVAL_MS = 1000;
 const LIKELY_MISTAKES = ["unselected", "no-quorum", "tags-refused", "not-joined"];
 const OPTIONS = ["service", "tags", "alive", "delay", "stopTimeout"];
 
-/** @param {api.StartStop} work */
-function checkPair(work) {
+/** @param {api.StartStop} work @param {api.Logger} logger */
+function checkPair(work, logger) {
   if (typeof work?.start !== "function" || typeof work.stop !== "function") {
     throw new TypeError("a job needs either a function to run, or an object with start() and stop()");
   }
   // An instance of a class, such as a scheduler, may well have a `delay` of its own.
   const misplaced = work.constructor === Object && OPTIONS.find((option) => option in work);
-  if (misplaced) throw new TypeError(`"${misplaced}" belongs in the third argument: job(name, { start, stop }, options)`);
+  const advice = "belongs in the third argument: job(name, { start, stop }, options)";
+  if (misplaced) throw new TypeError(`"${misplaced}" ${advice}`);
+  // Version 0.14.0 accepted such an object, so this cannot be an error.
+  if (work.constructor === Object && "sticky" in work) logger.warn(`cserf: Ignoring "sticky", which ${advice}`);
 }
 
 /** @param {api.StartStop} work @param {number} stopTimeoutMs @param {AbortSignal} signal */
@@ -58,6 +61,10 @@ class Job {
   running = false;
   /** @type {CserfError | undefined} */
   error;
+  /** @type {string | undefined} */
+  reason;
+  /** @type {Set<string>} The reasons since the job last had a runner. */
+  #warnedOf = new Set();
   #closed = new AbortController();
   /** Ends the current standby or run. */
   #interrupt = () => {};
@@ -66,17 +73,19 @@ class Job {
   #logger;
   #work;
   #stopTimeoutMs;
+  #sticky;
 
   /**
    * @param {Agent | Standalone} agent @param {api.Logger} logger @param {Set<Job>} openJobs
-   * @param {{ name: string, path: string, work: api.Run | api.StartStop, stopTimeout: number }} job
+   * @param {{ name: string, path: string, work: api.Run | api.StartStop, stopTimeout: number, sticky: boolean }} job
    */
-  constructor(agent, logger, openJobs, { name, path, work, stopTimeout }) {
-    if (typeof work !== "function") checkPair(work);
+  constructor(agent, logger, openJobs, { name, path, work, stopTimeout, sticky }) {
+    if (typeof work !== "function") checkPair(work, logger);
     this.name = name;
     this.#logger = logger;
     this.#work = typeof work === "function" ? work : startAndStop.bind(undefined, work, stopTimeout);
     this.#stopTimeoutMs = stopTimeout;
+    this.#sticky = sticky;
     openJobs.add(this);
     this.#stand(agent, path).finally(() => openJobs.delete(this));
   }
@@ -104,7 +113,11 @@ class Job {
 
   /** @param {CserfError} error */
   #note(error) {
-    if (error.code === "not-found") error = new CserfError("jobs need cserf 0.14.0 or later; upgrade the agent", "agent-too-old");
+    // Version 0.14.0 has one code for every bad parameter, so only its message tells them apart.
+    if (error.code === "not-found" || error.message.startsWith('unknown parameter "sticky"')) {
+      const needs = this.#sticky ? "sticky jobs need cserf 0.15.0" : "jobs need cserf 0.14.0";
+      error = new CserfError(`${needs} or later; upgrade the agent`, "agent-too-old");
+    }
     if (this.#closed.signal.aborted || error.code === this.error?.code) return;
     this.#logger.error(`cserf: Job "${this.name}" cannot run in this process: ${error.message}`);
     this.error = error;
@@ -123,7 +136,10 @@ class Job {
     if (this.error) this.#logger.warn(`cserf: Job "${this.name}" can run in this process again`);
     this.error = undefined;
     try {
-      const runId = await this.#standBy(stream);
+      const runId = await this.#standBy(stream).finally(() => {
+        this.reason = undefined;
+        this.#warnedOf.clear();
+      });
       if (!runId || this.#closed.signal.aborted) return;
       const stopping = new AbortController();
       this.#abortWhenTold(stream, stopping);
@@ -142,16 +158,37 @@ class Job {
     this.#interrupt = () => stream.close();
     let runId = "";
     while (!this.#closed.signal.aborted && (!runId || stream.hasInput)) {
-      for (const { event, id, reason, message } of await stream.read()) {
-        if (event === "stop") return "";
-        if (event === "start") runId = id;
-        if (LIKELY_MISTAKES.includes(reason)) this.#logger.warn(`cserf: Job "${this.name}" is on standby: ${message}`);
+      for (const record of await stream.read()) {
+        if (record.event === "stop") return "";
+        if (record.event === "start") runId = record.id;
+        if (record.event === "standby") this.#noteStandby(record);
       }
       // If the event loop was blocked, a "stop" or the end of the stream may be waiting behind the
       // "start". The end shows after this turn, one to read it, and one to close the socket.
       for (let turn = 0; runId && turn < 3; turn++) await nextTurn();
     }
     return runId;
+  }
+
+  /**
+   * The agent repeats the record when its reason changes, and when `no_runner` does.
+   * @param {Json} record
+   */
+  #noteStandby({ reason, message, no_runner: hasNoRunner }) {
+    const changed = reason !== this.reason;
+    this.reason = reason;
+    if (!hasNoRunner) this.#warnedOf.clear();
+    if (LIKELY_MISTAKES.includes(reason)) {
+      if (changed && !this.#warnedOf.has(reason)) this.#logger.warn(`cserf: Job "${this.name}" is on standby: ${message}`);
+      this.#warnedOf.add(reason);
+    } else if (hasNoRunner) {
+      const complaint = `cserf: Job "${this.name}" has no runner in the cluster, and is on standby here (${reason}): ${message}`;
+      if (!this.#warnedOf.has(reason)) this.#logger.warn(complaint);
+      this.#warnedOf.add(reason);
+    } else if (changed && this.#logger !== console) {
+      // console.info cannot be turned off, and would write into the program's standard output.
+      this.#logger.info?.(`cserf: Job "${this.name}" is on standby: ${message}`);
+    }
   }
 
   /** @param {Stream} stream @param {AbortController} stopping */

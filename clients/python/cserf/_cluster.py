@@ -44,11 +44,15 @@ def connect(address: str | None = None, *, token: str | None = None, standalone:
     With `standalone`, for unit tests and development, the process is a cluster of its own without
     an agent. It runs every job, matches every filter, and receives its own events and queries.
     """
-    if not isinstance(standalone, bool):  # "false" from the environment would run every job everywhere
-        raise TypeError(f"standalone must be True or False, not {standalone!r}")
+    _check_flag("standalone", standalone)
     address = address or os.environ.get("SERF_RPC_ADDR") or "127.0.0.1:7373"
     token = token or os.environ.get("SERF_RPC_AUTH") or "none"
     return Cluster(None if standalone else Agent(address, token))
+
+
+def _check_flag(option: str, value: bool) -> None:
+    if not isinstance(value, bool):  # "false" from the environment would turn the option on.
+        raise TypeError(f"{option} must be True or False, not {value!r}")
 
 
 def _checked(name: str) -> str:
@@ -91,10 +95,11 @@ class Cluster:
         """Whether the agent responds."""
         return self._watch.state != "disconnected"
 
-    def cache(self, name: str, mapping: MutableMapping[str, Value]) -> Cache[Value]:
+    def cache(self, name: str, mapping: MutableMapping[str, Value], *, share_loads: bool = False) -> Cache[Value]:
         """Returns a cache that empties `mapping` and keeps its values there. Leave all access to
         the cache. The event "invalidate:NAME" drops the key in its payload, or all if it has none."""
         event_name = f"invalidate:{_checked(name)}"
+        _check_flag("share_loads", share_loads)
         if not isinstance(mapping, MutableMapping):
             raise TypeError(f"a cache needs a mutable mapping, such as a dict, not {mapping!r}")
         with lock:
@@ -107,7 +112,7 @@ class Cluster:
     def job(self, name: str, run: Callable[[threading.Event], object] | Callable[[], Awaitable[object]] | None = None, *,
             start: Callable[[], object] | None = None, stop: Callable[[], object] | None = None,
             service: str | None = None, tags: Mapping[str, str] | None = None, alive: int | None = None,
-            delay: float | None = None, stop_timeout: float = 5) -> Job:
+            delay: float | None = None, stop_timeout: float = 5, sticky: bool = False) -> Job:
         """Makes this process a candidate for a job that one process of the cluster runs at a time.
 
         This is not a lock. A process that is suspended or outlasts `stop_timeout` can overlap with
@@ -123,7 +128,9 @@ class Cluster:
         run() must not return while its work is running, because nothing could stop that work. If it
         returns early, the process logs a warning and keeps the job. An exception is a failure, after
         which the agent restarts or moves the job. The options are those of `serf run`, in seconds.
+        With `sticky`, which suits a scheduler, a healthy runner keeps the job when members are added.
         """
+        _check_flag("sticky", sticky)
         if run and not start and not stop:
             work = partial(run_until_stopped, name, checked_run(Callback(run)))
         elif start and stop and not run:
@@ -131,10 +138,10 @@ class Cluster:
         else:
             raise TypeError("a job needs either a function to run, or both start= and stop=")
         target = url("job", _checked(name), tags, service=service, alive=alive,
-                     delay=duration(delay), stop_timeout=duration(stop_timeout))
+                     delay=duration(delay), stop_timeout=duration(stop_timeout), sticky="true" if sticky else None)
         with lock:
             self._check_open()
-            job = Job(self._agent, name, target, work, stop_timeout)
+            job = Job(self._agent, name, target, work, stop_timeout, sticky)
             self._jobs.add(job)
         return job
 

@@ -6,7 +6,7 @@ class CserfError(Exception):
 
     unreachable:   There is no connection to the agent, so nothing was sent.
     disconnected:  The agent hangs or has closed the connection. It may have acted on the request.
-    agent-too-old: The agent does not support jobs.
+    agent-too-old: The agent does not support jobs, or not sticky ones.
     closed:        The application has closed the cluster.
     """
 

@@ -16,6 +16,7 @@ from collections.abc import Callable
 from ._agent import Agent, backoff, url
 from ._connection import SILENCE_TIMEOUT_S, Connection
 from ._errors import CserfError
+from ._messages import Record
 from ._standalone import Standalone
 from ._threads import Callback, StopSignal, lock, log, spawn
 
@@ -73,13 +74,17 @@ class Job:
     """This process's candidacy for a job. See Cluster.job().
 
     `running` says whether the work runs in this process. `error` is the reason why the process
-    cannot be a candidate at the moment, or None.
+    cannot be a candidate at the moment, or None. While the process stands by, `reason` has the
+    agent's code for that, such as "other-member" or "agent-starting".
     """
 
-    def __init__(self, agent: Agent | Standalone, name: str, target: str, work: Work, stop_timeout: float) -> None:
+    def __init__(self, agent: Agent | Standalone, name: str, target: str, work: Work, stop_timeout: float, sticky: bool) -> None:
         self.name = name
         self.running = False
         self.error: CserfError | None = None
+        self.reason: str | None = None
+        self._warned_of: set[str] = set()  # the reasons since the job last had a runner
+        self._sticky = sticky
         self._target = target
         self._work = work
         self._stop_timeout = stop_timeout
@@ -106,6 +111,7 @@ class Job:
     def _disown(self) -> None:
         """Makes a forked child's copy inert, without stopping the parent's work."""
         self.running = False
+        self.reason = None
         self._worker = None
         self._closed = threading.Event()
         self._closed.set()
@@ -132,8 +138,10 @@ class Job:
                 self._closed.wait(backoff(failures))
 
     def _note(self, error: CserfError) -> None:
-        if error.code == "not-found":
-            error = CserfError("jobs need cserf 0.14.0 or later; upgrade the agent", "agent-too-old")
+        # Version 0.14.0 has one code for every bad parameter, so only its message tells them apart.
+        if error.code == "not-found" or str(error).startswith('unknown parameter "sticky"'):
+            needs = "sticky jobs need cserf 0.15.0" if self._sticky else "jobs need cserf 0.14.0"
+            error = CserfError(f"{needs} or later; upgrade the agent", "agent-too-old")
         if not self._closed.is_set() and (not self.error or self.error.code != error.code):
             log.error("Job %r cannot run in this process: %s", self.name, error)
             self.error = error
@@ -151,7 +159,11 @@ class Job:
             if self.error:
                 log.warning("Job %r can run in this process again", self.name)
             self.error = None
-            run_id = self._stand_by(connection)
+            try:
+                run_id = self._stand_by(connection)
+            finally:
+                self.reason = None
+                self._warned_of.clear()
             if not run_id:
                 return
             stopping = StopSignal()
@@ -179,9 +191,27 @@ class Job:
                     return ""
                 if record["event"] == "start":
                     run_id = record["id"]
-                elif record.get("reason") in LIKELY_MISTAKES:
-                    log.warning("Job %r is on standby: %s", self.name, record.get("message"))
+                elif record["event"] == "standby":
+                    self._note_standby(record)
         return run_id
+
+    def _note_standby(self, record: Record) -> None:
+        """The agent repeats the record when its reason changes, and when `no_runner` does."""
+        reason, message = record["reason"], record.get("message")
+        changed = reason != self.reason
+        self.reason = reason
+        if not record.get("no_runner"):
+            self._warned_of.clear()
+        if reason in LIKELY_MISTAKES:
+            if changed and reason not in self._warned_of:
+                log.warning("Job %r is on standby: %s", self.name, message)
+            self._warned_of.add(reason)
+        elif record.get("no_runner"):
+            if reason not in self._warned_of:
+                log.warning("Job %r has no runner in the cluster, and is on standby here (%s): %s", self.name, reason, message)
+            self._warned_of.add(reason)
+        elif changed:
+            log.info("Job %r is on standby: %s", self.name, message)
 
     def _start(self, stopping: StopSignal, hand_over: Callable[[str | None], None]) -> threading.Thread:
         with lock:
