@@ -255,6 +255,27 @@ static const char text_de4d365[] =
     "# event-ran: 2 1810287043 4261170317\n"
     "# event-ran: 2 1810287043 700402498\n";
 
+static const char text_c56f87c[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3863488978239361093 2091599508 1799077252 1799077252 1\n"
+    "# seed: peer-one 127.66.31.2:7946 127.66.31.2:7946\n"
+    "clock: 1\n"
+    "query-clock: 1\n"
+    "# event-due: 1 2271407804\n"
+    "# event-sent: 1 2271407804 1069744641\n"
+    "# event-ran: 1 2271407804 2620638790\n"
+    "# event-done: 1 2271407804\n"
+    "event-clock: 1\n"
+    "# event-due: 2 1810287043\n"
+    "# event-sent: 2 1810287043 1677618757\n"
+    "# event-ran: 2 1810287043 2620638790\n"
+    "# event-ran: 2 1810287043 4261170317\n"
+    "# event-ran: 2 1810287043 2402582321\n"
+    "# event-ran: 2 1810287043 4043113848\n"
+    "# event-ran: 2 1810287043 700402498\n";
+
 static const struct released_snapshot releases[] = {
     {text_d6be942, 3, 1, 1, 1, 0},
     {text_a73f681, 3, 1, 2, 1, 0},
@@ -270,6 +291,7 @@ static const struct released_snapshot releases[] = {
     {text_c7011ec, 2, 0, 1, 1, UINT64_C(3862994573685809255)},
     {text_ffb15b1, 2, 0, 1, 1, UINT64_C(3863109874317668153)},
     {text_de4d365, 2, 0, 1, 1, UINT64_C(3863293686694487547)},
+    {text_c56f87c, 2, 0, 1, 1, UINT64_C(3863488978239361093)},
 };
 
 static void assert_holds(struct network *network, const struct buffer *file,
