@@ -3,8 +3,10 @@
 
 #include "rendezvous.h"
 #include "service_tags.h"
+#include "siphash.h"
 
 #include <ctype.h>
+#include <limits.h>
 #include <stdio.h>
 
 #define OVERDUE_NS (15 * NANOSECONDS_PER_S) /* beyond the delay */
@@ -95,10 +97,25 @@ static bool outranks_leader(const struct election *election, struct rendezvous *
     return is_first;
 }
 
-static void find_leader(struct election *election, const struct election_view *view)
+/* Returns a class, the lowest of which wins. Within a condition, a sticky candidate also respects a
+ * claim that has yet to start, because replacing it would make the delay start over. */
+static unsigned class_of(const struct election *election, struct job_state state)
+{
+    enum { INCUMBENT, CLAIMANT, OTHER, CLASSES_PER_CONDITION };
+    unsigned base = CLASSES_PER_CONDITION * state.condition;
+    if (state.is_incumbent)
+        return base + INCUMBENT;
+    bool is_claimant = election->is_sticky && state.role == JOB_ROLE_RUNNER && !state.is_waiting;
+    return base + (is_claimant ? CLAIMANT : OTHER);
+}
+
+/* Sets the leader, and returns its state. `*own` is the state of this member. */
+static struct job_state find_leader(struct election *election, const struct election_view *view,
+                                    struct job_state *own)
 {
     struct rendezvous ranking = {.key = span_text(election->key)};
-    enum job_condition best = JOB_FAILING;
+    struct job_state leader = *own = (struct job_state){.role = JOB_ROLE_NONE};
+    unsigned best = UINT_MAX;
     election->leader = SPAN_EMPTY;
     election->rivals = 0;
     for (size_t i = 0; i < view->count; i++) {
@@ -106,35 +123,115 @@ static void find_leader(struct election *election, const struct election_view *v
         struct job_state state = candidacy_of(election, member);
         if (state.role < JOB_ROLE_CANDIDATE)
             continue;
-        election->rivals += !span_equal(member->name, view->self);
-        if (state.condition < best) {
-            best = state.condition;
+        if (span_equal(member->name, view->self))
+            *own = state;
+        else
+            election->rivals++;
+        unsigned class = class_of(election, state);
+        if (class < best) {
+            best = class;
             ranking.found = false;
         }
-        if (state.condition == best && outranks_leader(election, &ranking, member->name))
+        if (class == best && outranks_leader(election, &ranking, member->name)) {
             election->leader = member->name;
+            leader = state;
+        }
     }
     election->leads = ranking.found && span_equal(election->leader, view->self);
+    return leader;
 }
+
+/* --- sticky jobs --- */
+
+/* Keeps the time at which a condition began to hold, or 0. */
+static void track_since(uint64_t *since, bool holds, uint64_t now)
+{
+    if (!holds)
+        *since = 0;
+    else if (*since == 0)
+        *since = now;
+}
+
+/* The delay is counted from when the claim was seen here, which is after it has begun there. */
+static void track_successor(struct election *election, struct job_state leader, uint64_t now)
+{
+    if (election->leads || leader.role != JOB_ROLE_RUNNER) {
+        election->successor_ready_at = 0;
+        return;
+    }
+    uint64_t successor = siphash(&(struct siphash_key){0}, election->leader);
+    if (successor != election->successor || election->successor_ready_at == 0)
+        election->successor_ready_at = now + (leader.is_incumbent ? 0 : election->delay);
+    election->successor = successor;
+}
+
+static bool withstands_contest(const struct election *election, uint64_t now)
+{
+    return election->is_incumbent && election->contested_at != 0 &&
+           now < election->contested_at + ELECTION_CONTEST_NS;
+}
+
+/* Going on cannot cause an overlap, because the successor also waits for this member's claim to end.
+ * A drain takes a runner with -service out of the selection, so it must stop even if no successor
+ * appears. It allows one heartbeat for the drain and the claim to travel. */
+static bool awaits_relief(const struct election *election, uint64_t now)
+{
+    if (election->drained_at == 0 ||
+        (election->successor_ready_at != 0 && now >= election->successor_ready_at))
+        return false;
+    return election->is_candidate ||
+           now < election->drained_at + election->delay + RUNNER_HEARTBEAT_NS;
+}
+
+/* --- the decision --- */
 
 void election_observe(struct election *election, const struct election_view *view, uint64_t now)
 {
+    struct job_state own;
     if (election->tag)
         track_claims(election, view, now);
-    find_leader(election, view);
+    struct job_state leader = find_leader(election, view, &own);
     election->is_alone = view->count == 1;
+    election->is_candidate = own.role != JOB_ROLE_NONE;
+    track_since(&election->contested_at,
+                !election->leads && own.is_incumbent && leader.condition == own.condition, now);
+    track_successor(election, leader, now);
 }
 
 /* A lease outlasts a short stall or a restart of a voter, so it alone decides whether a job goes on.
- * Otherwise an isolated agent counts only itself, because it still lists the members that it has yet
- * to declare failed. Without -alive, it may lead: it cannot be told from the last survivor. */
+ * Without -alive, an isolated agent may lead: it cannot be told from the last survivor. */
 static bool has_quorum(const struct election *election, const struct election_input *input)
 {
     if (input->has_lease)
         return election->tag || input->alive >= election->quorum;
-    return (input->state == MEMBER_LIST_ISOLATED ? 1 : input->alive) >= election->quorum;
+    return member_list_reachable(input->state, input->alive) >= election->quorum;
 }
 
+static enum election_result decide(struct election *election, const struct election_input *input,
+                                   uint64_t now)
+{
+    if (!election->chosen)
+        election->chosen_at = now;
+    if (election->claims.count > 0 || election->rivals == 0 || now >= election->quarantine_until)
+        election->quarantine_until = 0;
+    bool may_run =
+        input->eligible && election->quarantine_until == 0 && has_quorum(election, input);
+    election->chosen = may_run && (election->leads || withstands_contest(election, now));
+    track_since(&election->drained_at,
+                may_run && !election->chosen && election->is_sticky && input->is_running &&
+                    input->is_only_drained,
+                now);
+    if (!election->chosen)
+        return awaits_relief(election, now) ? ELECTION_YIELDING : ELECTION_LOST;
+    /* A job waits even on a lone agent, in case others are just about to join it. */
+    bool settled =
+        now - election->chosen_at >= election->delay || (!election->tag && election->is_alone);
+    return settled && election->claims.count == 0 && now >= election->clear_at ? ELECTION_WON
+                                                                               : ELECTION_PENDING;
+}
+
+/* A member stays the incumbent between two runs, so that a restart of the job does not move it. But
+ * it could not start again while another member has a claim, so it then gives up the mark. */
 enum election_result election_decide(struct election *election, const struct election_input *input,
                                      uint64_t now)
 {
@@ -142,19 +239,11 @@ enum election_result election_decide(struct election *election, const struct ele
         election_interrupt(election);
         return ELECTION_LOST;
     }
-    if (!election->chosen)
-        election->chosen_at = now;
-    if (election->claims.count > 0 || election->rivals == 0 || now >= election->quarantine_until)
-        election->quarantine_until = 0;
-    election->chosen = election->leads && input->eligible && election->quarantine_until == 0 &&
-                       has_quorum(election, input);
-    if (!election->chosen)
-        return ELECTION_LOST;
-    /* A job waits even on a lone agent, in case others are just about to join it. */
-    bool settled =
-        now - election->chosen_at >= election->delay || (!election->tag && election->is_alone);
-    return settled && election->claims.count == 0 && now >= election->clear_at ? ELECTION_WON
-                                                                               : ELECTION_PENDING;
+    enum election_result result = decide(election, input, now);
+    bool is_between_runs = election->is_incumbent && election->claims.count == 0;
+    election->is_incumbent =
+        election->is_sticky && result != ELECTION_LOST && (input->is_running || is_between_runs);
+    return result;
 }
 
 bool election_is_overdue(const struct election *election, uint64_t now)
@@ -172,7 +261,9 @@ struct job_state election_own_state(const struct election *election, const struc
         state.role = JOB_ROLE_STOPPED;
     if (state.role == JOB_ROLE_RUNNER && self->short_claims)
         return state;
-    state.is_waiting = self->is_chosen && !self->is_running && election_is_overdue(election, now);
+    state.is_incumbent = state.role == JOB_ROLE_RUNNER && election->is_incumbent;
+    state.is_waiting = self->is_chosen && !self->is_running && !state.is_incumbent &&
+                       election_is_overdue(election, now);
     if (self->is_failing)
         state.condition = JOB_FAILING;
     else if (self->is_drained)
@@ -196,6 +287,7 @@ void election_interrupt(struct election *election)
     election->leader = SPAN_EMPTY;
     election->leads = false;
     election->chosen = false;
+    election->is_incumbent = false;
     election->has_history = false;
     election->rivals = 0;
 }

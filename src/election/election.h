@@ -9,6 +9,10 @@
  * member gives up its claim only once the job is gone. If a claim ends in any other way, because
  * the member left or its agent died, the job may still be stopping, and the leader waits for that.
  *
+ * A sticky runner marks its claim once it has started, and is then the *incumbent*. Every candidate
+ * ranks an incumbent above the others in its condition, so the job moves only if it has to. An agent
+ * of 0.14.0 ignores the mark and may claim the job, but then waits for the incumbent like any leader.
+ *
  * This module does no I/O. Times are nanoseconds on the caller's clock. */
 #ifndef ELECTION_ELECTION_H
 #define ELECTION_ELECTION_H
@@ -39,6 +43,11 @@ enum { JOB_TAG_SIZE = 48 };
  * its list within this time. */
 #define ELECTION_QUARANTINE_NS (35 * NANOSECONDS_PER_S)
 
+/* An agent that wakes from a hang shows its old mark until it has stopped its runner. An incumbent
+ * therefore gives way to another one only if that mark lasts this long, as it does after a
+ * partition. */
+#define ELECTION_CONTEST_NS (3 * NANOSECONDS_PER_S)
+
 struct election_member {
     struct span name;
     struct span value; /* of the job's tag; empty if it has none */
@@ -59,14 +68,18 @@ struct election_input {
     size_t alive;   /* members, including this one */
     bool eligible;  /* if false, this member loses whatever its tags say */
     bool has_lease; /* a quorum has confirmed this member as the leader */
+    /* These matter only for a sticky job. */
+    bool is_running;      /* and it has not been told to stop */
+    bool is_only_drained; /* see member_is_only_drained; its -tag filters match too */
 };
 
-/* Set the first four fields and zero the rest. */
+/* Set the first five fields and zero the rest. */
 struct election {
     const char *key; /* -key, or NULL */
     const char *tag; /* the job's tag, or NULL if every selected member is a candidate */
     uint64_t quorum; /* -alive */
     uint64_t delay;
+    bool is_sticky;
 
     struct span leader; /* the best candidate in the last view, or empty; borrowed from that view */
     bool leads;         /* that is this member */
@@ -78,12 +91,21 @@ struct election {
     uint64_t clear_at;         /* when a runner that vanished must have stopped */
     uint64_t quarantine_until; /* 0 unless this member abstains; see election_quarantine */
     size_t rivals;             /* other candidates */
+
+    /* Of a sticky job. Each time is 0 unless its condition holds. */
+    bool is_incumbent;
+    bool is_candidate;     /* in the last view */
+    uint64_t contested_at; /* since when only the hash has made this incumbent lose */
+    uint64_t successor;    /* a hash of the leader's name, if that is another member's claim */
+    uint64_t successor_ready_at; /* when the delay of that claim has passed */
+    uint64_t drained_at;         /* since when only maintenance has made this runner lose */
 };
 
 enum election_result {
     ELECTION_LOST,
     ELECTION_PENDING, /* this member is the leader, but must not start yet */
     ELECTION_WON,
+    ELECTION_YIELDING, /* a drained sticky runner has lost, but works until its successor is ready */
 };
 
 /* Takes a new view, which must not be that of an agent that has yet to join. */
@@ -117,8 +139,11 @@ bool election_awaits_successor(const struct election *election);
 
 /* Returns a majority of `alive` members if a quorum is required but is less than that, and otherwise
  * 0. Every member votes, whether or not it is a candidate. Failed members are not counted, because
- * they may have been replaced. */
+ * they may have been replaced. Never recommend the result: the cluster may be about to shrink, as in
+ * a rollout, and the job would then stop for good. */
 size_t election_missed_majority(const struct election *election, size_t alive);
+
+#define ELECTION_MAJORITY_ADVICE "raise it only to a size that the cluster never falls below"
 
 /* Returns how long the runner with this claim can take to be gone, including the margin. */
 uint64_t election_stop_time(struct span claim);

@@ -11,6 +11,7 @@
 #define RUNNING "running"
 #define STOPPED "stopped"
 #define WAITING "waiting"
+#define STICKY  "sticky"
 
 static const char *const conditions[] = {
     [JOB_READY] = "standby", [JOB_DRAINED] = "drained", [JOB_FAILING] = "failing"};
@@ -73,25 +74,32 @@ struct job_state job_state_parse(struct span value)
         if (find_condition(word, &state.condition))
             word = take_field(&value, ":");
         state.is_waiting = span_equal_text(word, WAITING);
+        state.is_incumbent = span_equal_text(word, STICKY);
     } else if (digits.size > 0 && find_condition(word, &state.condition)) {
         state.role = JOB_ROLE_CANDIDATE;
     }
     return state;
 }
 
+bool job_state_equal(struct job_state a, struct job_state b)
+{
+    return a.role == b.role && a.condition == b.condition && a.stop_seconds == b.stop_seconds &&
+           a.is_waiting == b.is_waiting && a.is_incumbent == b.is_incumbent;
+}
+
 const char *job_state_text(struct job_state state, char text[JOB_TAG_VALUE_SIZE])
 {
     assert(state.role != JOB_ROLE_NONE && state.stop_seconds <= STOP_TIMEOUT_MAX_S);
     const char *condition = conditions[state.condition];
-    const char *waiting = state.is_waiting ? ":" WAITING : "";
+    const char *last = state.is_waiting ? ":" WAITING : state.is_incumbent ? ":" STICKY : "";
     unsigned seconds = state.stop_seconds % (STOP_TIMEOUT_MAX_S + 1); /* a bound for the compiler */
     if (state.role == JOB_ROLE_STOPPED)
         snprintf(text, JOB_TAG_VALUE_SIZE, STOPPED);
     else if (state.role == JOB_ROLE_CANDIDATE)
         snprintf(text, JOB_TAG_VALUE_SIZE, "%.7s:%u", condition, seconds);
     else if (state.condition == JOB_READY)
-        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u%s", seconds, waiting);
+        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u%s", seconds, last);
     else
-        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u:%.7s%s", seconds, condition, waiting);
+        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u:%.7s%s", seconds, condition, last);
     return text;
 }

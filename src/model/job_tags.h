@@ -6,6 +6,7 @@
  *     job:KEY=running:5          it has claimed the job
  *     job:KEY=running:5:failing  the same for a candidate that is failing, or "drained"
  *     job:KEY=running:5:waiting  the claim has been kept from starting; this follows any condition
+ *     job:KEY=running:5:sticky   a sticky job has started here; this follows any condition too
  *     job:KEY=stopped            it has stopped the job, and is no candidate for now
  *
  * A reader that knows only "standby" and "running" takes the other words for "stopped", and ignores
@@ -37,8 +38,19 @@ struct job_state {
     enum job_role role;
     enum job_condition condition;
     uint32_t stop_seconds; /* at most STOP_TIMEOUT_MAX_S */
-    bool is_waiting;       /* only for JOB_ROLE_RUNNER */
+    /* Only JOB_ROLE_RUNNER has one of these, and never both. */
+    bool is_waiting;
+    bool is_incumbent; /* "sticky": it outranks the other candidates in its condition */
 };
+
+bool job_state_equal(struct job_state a, struct job_state b);
+
+/* Returns whether a claim has fields after its stop timeout, which need more space in the tags. */
+static inline bool job_state_has_details(struct job_state state)
+{
+    return state.role == JOB_ROLE_RUNNER &&
+           (state.condition != JOB_READY || state.is_waiting || state.is_incumbent);
+}
 
 /* Writes the name that follows JOB_TAG_PREFIX for the job with this -key, and returns `name`. All
  * tags of a member may have to fit in 512 bytes, so anything but a short, plain key is hashed. */
@@ -48,8 +60,8 @@ const char *job_name_of_hash(struct span first, struct span second, char name[JO
 
 struct job_state job_state_parse(struct span value);
 
-/* Writes the value of the tag, and returns `text`. The role must not be JOB_ROLE_NONE. A claim that
- * is JOB_READY and not waiting is as long as the value of any candidate, so there is always space. */
+/* Writes the value of the tag, and returns `text`. The role must not be JOB_ROLE_NONE. A claim
+ * without details is as long as the value of any candidate, so there is always space. */
 const char *job_state_text(struct job_state state, char text[JOB_TAG_VALUE_SIZE]);
 
 #endif

@@ -94,6 +94,12 @@ const char *service_tag_value(const struct service *service, char text[SERVICE_T
 
 /* --- a member --- */
 
+static bool reports_failing_machine(struct span key, struct span value)
+{
+    return service_name_equal(key, span_text(HEALTH_TAG)) &&
+           span_equal_text(value, health_state_name(HEALTH_FAILING));
+}
+
 static struct member_health read_member(bool alive, bool unreachable, struct tag_reader tags)
 {
     struct member_health member = {.state = HEALTH_PASSING, .tags = tags};
@@ -102,9 +108,7 @@ static struct member_health read_member(bool alive, bool unreachable, struct tag
         if (span_equal_text(key, MAINTENANCE_TAG)) {
             member.state = HEALTH_MAINTENANCE;
             member.maintenance_reason = value;
-        } else if (member.state == HEALTH_PASSING &&
-                   service_name_equal(key, span_text(HEALTH_TAG)) &&
-                   span_equal_text(value, health_state_name(HEALTH_FAILING))) {
+        } else if (member.state == HEALTH_PASSING && reports_failing_machine(key, value)) {
             member.state = HEALTH_FAILING;
         }
     }
@@ -163,4 +167,22 @@ enum fitness member_service_fitness(const struct member_health *member, struct s
 {
     struct service service;
     return member_health_find_service(member, name, &service) ? service.fitness : FITNESS_NONE;
+}
+
+/* Maintenance hides a failure in the combined state, so this reads the tags themselves. */
+bool member_is_only_drained(const struct member_health *member, struct span name)
+{
+    bool is_machine_drained = member->state == HEALTH_MAINTENANCE, is_service_drained = false;
+    struct tag_reader tags = member->tags;
+    struct service service;
+    if (name.size == 0)
+        return is_machine_drained;
+    for (struct span key, value; tag_reader_next(&tags, &key, &value);) {
+        if (reports_failing_machine(key, value))
+            return false;
+        if (service_tag_parse(key, value, &service) && service_name_equal(service.name, name))
+            is_service_drained = service.state == HEALTH_MAINTENANCE ||
+                                 (service.state == HEALTH_PASSING && is_machine_drained);
+    }
+    return is_service_drained;
 }

@@ -111,6 +111,10 @@ bool member_health_find_service(const struct member_health *member, struct span 
 /* Returns the fitness of the member's service of this name, or FITNESS_NONE if it has none. */
 enum fitness member_service_fitness(const struct member_health *member, struct span name);
 
+/* Returns whether the machine or its service of this name is in maintenance, while no check shows
+ * another reason to take work away from that service. With an empty name, only the machine counts. */
+bool member_is_only_drained(const struct member_health *member, struct span name);
+
 /* A name has 1 to SERVICE_NAME_SIZE_MAX letters, digits, hyphens and underscores, and starts and
  * ends with a letter or a digit. */
 bool service_name_is_valid(struct span name);

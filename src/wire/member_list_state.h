@@ -5,6 +5,8 @@
 #ifndef WIRE_MEMBER_LIST_STATE_H
 #define WIRE_MEMBER_LIST_STATE_H
 
+#include <stddef.h>
+
 enum member_list_state {
     MEMBER_LIST_USABLE,
     MEMBER_LIST_NOT_JOINED, /* it is still looking for its seed nodes or its former peers */
@@ -21,6 +23,13 @@ static inline const char *member_list_state_name(enum member_list_state state)
                                         [MEMBER_LIST_NOT_JOINED] = "not-joined",
                                         [MEMBER_LIST_ISOLATED] = "isolated"};
     return names[state];
+}
+
+/* Returns how many members count toward a quorum if the list has `alive` live ones. An isolated
+ * agent counts only itself, because it still lists the members that it has yet to declare failed. */
+static inline size_t member_list_reachable(enum member_list_state state, size_t alive)
+{
+    return state == MEMBER_LIST_ISOLATED ? 1 : alive;
 }
 
 #endif

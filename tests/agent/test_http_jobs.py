@@ -67,6 +67,17 @@ def test_one_of_a_members_connections_runs_the_job_and_the_next_takes_its_place(
     wait_jobs(agent)
 
 
+def test_heartbeats_are_records_only_for_a_request_that_asks_for_that(agent):
+    runner, _ = started(agent, f"backup?heartbeat=record&{QUICK}")
+    standby = Api(agent).stand(f"backup?heartbeat=record&{QUICK}")
+    watcher, plain = Api(agent).watch("?heartbeat=record"), Api(agent).watch("?heartbeat=comment")
+    for stream in runner, standby, watcher:
+        assert stream.next("heartbeat") == {"event": "heartbeat"}
+    assert set(watcher.next_block()) == {"data", "id"}, "it still carries the position from which to resume"
+    plain.next("members")
+    assert plain.next_block()[""] == "heartbeat"
+
+
 @pytest.mark.sanitized_in_ci
 def test_a_client_that_outlasts_its_stop_timeout_is_disconnected_and_logged(agent):
     agent.cli("tags", "-set", "role=db")
@@ -154,7 +165,8 @@ def test_a_bad_name_or_parameter_is_refused_with_its_value(agent):
                           ("x?alive=two", '"two"'), ("x?alive=", "alive"), ("x?alive=" + "9" * 30, "999"),
                           ("x?alive=2&alive=3", "only once"), ("x?delay=2", '"2"'), ("x?delay=-1s", '"-1s"'),
                           ("x?stop_timeout=2h", "1h"), ("x?stop-timeout=5s", "stop_timeout"), ("x?tag=role", "KEY=EXPRESSION"),
-                          ("x?tag=role=(", "regex"), ("x?service=a.b", '"a.b"')]:
+                          ("x?tag=role=(", "regex"), ("x?service=a.b", '"a.b"'), ("x?sticky=yes", '"yes"'),
+                          ("x?sticky=", "true or false"), ("x?heartbeat=line", '"line"')]:
         reply = api.call("POST", f"/v1/job/{target}")
         assert reply.error == (400, "invalid-parameter") and words in reply.body["error"], target
     assert api.call("POST", "/v1/job/x", "alive=3").error == (400, "invalid-body")

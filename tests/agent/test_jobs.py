@@ -167,8 +167,9 @@ def test_a_quorum_that_the_cluster_outgrows_draws_a_warning_and_stays_in_force(c
     leader.wait("first")
     for size in 4, 5, 6:
         others.append(cluster.agent(OURS, profile="local", join=[agent]))
-        leader.wait_error(f"use -alive={size // 2 + 1} ")
+        leader.wait_error(f"-alive=2 is not a majority of the {size // 2 * 2} live members")
     assert leader.err.read_text().count("-alive=2 is not a majority") == 2
+    assert leader.err.read_text().count("-alive=") == 2, "it advises no value, because the cluster may shrink again"
     for other in others[1:]:
         other.kill()
     wait_until(lambda: len(agent.members("-status=alive")) == 2, "two members are left")

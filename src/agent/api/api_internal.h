@@ -45,14 +45,15 @@ struct api_client {
 
     struct buffer input; /* received bytes that have not been processed */
     struct api_parser parser;
-    bool admitted;      /* the head of the incomplete request has passed the guards */
-    bool ended;         /* the client has shut down its sending side */
-    bool closing;       /* the current response is the last one */
-    bool broken;        /* a write has failed, so nothing more may be sent */
-    bool is_streaming;  /* the current response is a stream of events */
-    bool head_only;     /* the current request is a HEAD */
-    bool http_1_0;      /* the current response cannot be chunked */
-    uint64_t idle_from; /* when the last request ended or, if later, the next one began */
+    bool admitted;                /* the head of the incomplete request has passed the guards */
+    bool ended;                   /* the client has shut down its sending side */
+    bool closing;                 /* the current response is the last one */
+    bool broken;                  /* a write has failed, so nothing more may be sent */
+    bool is_streaming;            /* the current response is a stream of events */
+    bool head_only;               /* the current request is a HEAD */
+    bool http_1_0;                /* the current response cannot be chunked */
+    bool wants_heartbeat_records; /* in the current response, instead of comments */
+    uint64_t idle_from;           /* when the last request ended or, if later, the next one began */
 
     uint64_t written, sent; /* total bytes queued; of those, the ones sent at `sent_at` */
     uint64_t sent_at;
@@ -122,6 +123,11 @@ bool api_id_parse(const struct api_server *server, struct span id, uint64_t *num
 void api_client_new(struct api_server *server, struct connection *connection, struct span bytes);
 /* Frees the client. Data already queued is still sent. */
 void api_client_end(struct api_client *client);
+/* Returns the line of a heartbeat in the form that the client has asked for, without its end. */
+static inline const char *api_heartbeat_line(const struct api_client *client)
+{
+    return client->wants_heartbeat_records ? "data: {\"event\":\"heartbeat\"}" : ": heartbeat";
+}
 /* Enforces the timeouts, and sends a heartbeat to a watcher or a job's standby. */
 void api_client_tick(struct api_client *client, uint64_t now);
 

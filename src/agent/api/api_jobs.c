@@ -2,6 +2,8 @@
  * the node and the clock. */
 #include "api_internal.h"
 
+#include <stdio.h>
+
 enum { RECORD_SIZE_MAX = 1024 };
 
 /* --- the stream --- */
@@ -34,8 +36,11 @@ static void send_record(struct api_client *client, const char *event,
 
 static void send_heartbeat(struct api_client *client)
 {
-    if (client->is_streaming && api_client_is_writable(client))
-        api_write_chunk(client, span_text(": heartbeat\n\n"));
+    char text[64];
+    if (!client->is_streaming || !api_client_is_writable(client))
+        return;
+    snprintf(text, sizeof text, "%s\n\n", api_heartbeat_line(client));
+    api_write_chunk(client, span_text(text));
 }
 
 void api_candidate_tick(struct api_client *client)

@@ -269,13 +269,14 @@ static const struct route {
     const char *parameters; /* separated by spaces */
     void (*run)(struct api_call *call);
 } routes[] = {
-    {"GET", "/v1/watch", NULL, "service tag event", api_run_watch},
+    {"GET", "/v1/watch", NULL, "service tag event heartbeat", api_run_watch},
     {"GET", "/v1/members", NULL, "service tag", run_members},
     {"GET", "/v1/owner/", "KEY", "service tag", run_owner},
     {"POST", "/v1/event/", "NAME", "", run_event},
     {"POST", "/v1/query/", "NAME", "node service tag timeout", api_run_query},
     {"POST", "/v1/response/", "ID", "", api_run_response},
-    {"POST", "/v1/job/", "NAME", "service tag alive delay stop_timeout", api_run_job},
+    {"POST", "/v1/job/", "NAME", "service tag alive delay stop_timeout sticky heartbeat",
+     api_run_job},
     {"POST", "/v1/job-failure/", "ID", "", api_run_job_failure},
     {"PATCH", "/v1/tags", NULL, "", run_tags},
 };
@@ -326,6 +327,20 @@ static bool check_parameters(const struct route *route, const struct api_argumen
     return true;
 }
 
+/* Standard parsers of server-sent events drop comments, so their users need records instead. */
+static bool read_heartbeat(struct api_call *call, struct buffer *error)
+{
+    struct span kind;
+    if (!api_arguments_single(&call->arguments, "heartbeat", &kind, error))
+        return false;
+    call->client->wants_heartbeat_records = span_equal_text(kind, "record");
+    if (!kind.data || call->client->wants_heartbeat_records || span_equal_text(kind, "comment"))
+        return true;
+    buffer_append_text(error, "invalid heartbeat ");
+    buffer_append_quoted(error, kind);
+    return buffer_refuse(error, ": expected comment or record");
+}
+
 void api_route(struct api_client *client, const struct api_request *request)
 {
     struct api_call call = {.client = client, .request = request};
@@ -338,7 +353,7 @@ void api_route(struct api_client *client, const struct api_request *request)
     else if (!span_equal_text(request->head.method, route->method))
         api_respond_wrong_method(client, route->method);
     else if (!api_arguments_parse(&call.arguments, argument, request->head.query, &error) ||
-             !check_parameters(route, &call.arguments, &error))
+             !check_parameters(route, &call.arguments, &error) || !read_heartbeat(&call, &error))
         api_respond_error(client, API_ERROR_INVALID_PARAMETER, buffer_text(&error));
     else
         route->run(&call);

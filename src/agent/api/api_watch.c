@@ -326,7 +326,7 @@ void api_watcher_send_heartbeat(struct api_watcher *watcher)
     char id[API_ID_SIZE];
     if (!api_client_is_writable(watcher->client))
         return;
-    buffer_printf(&out, ": heartbeat\nid: %s\n\n",
+    buffer_printf(&out, "%s\nid: %s\n\n", api_heartbeat_line(watcher->client),
                   api_id_text(watcher->client->server, watcher->position, id));
     send_buffer(watcher, &out);
 }

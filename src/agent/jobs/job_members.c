@@ -51,6 +51,8 @@ static void observe_self(struct local_job *job, const struct member_view *self, 
         job->orphan_until = job_stopped_by(job, now);
     job->shown = shown;
     job->is_selected = peer_is_selected(&job->terms->selection, self);
+    job->is_only_drained =
+        job->terms->is_sticky && peer_is_only_drained(&job->terms->selection, self);
 }
 
 void job_members_observe(struct local_jobs *jobs, uint64_t now)

@@ -34,6 +34,17 @@ static bool read_quorum(struct job_terms *terms, struct buffer *error)
     return true;
 }
 
+static bool read_sticky(struct job_terms *terms, struct buffer *error)
+{
+    struct span text;
+    if (!api_arguments_single(&terms->arguments, "sticky", &text, error))
+        return false;
+    terms->is_sticky = span_equal_text(text, "true");
+    if (text.data && !terms->is_sticky && !span_equal_text(text, "false"))
+        return refuse("sticky", text, "true or false", error);
+    return true;
+}
+
 /* Leaves `*duration` as it is if the parameter is absent. */
 static bool read_duration(const struct job_terms *terms, const char *key, uint64_t *duration,
                           struct buffer *error)
@@ -57,7 +68,8 @@ static bool parse(struct job_terms *terms, struct span query, struct buffer *err
     terms->stop_timeout = STOP_TIMEOUT_DEFAULT_NS;
     if (!api_arguments_parse(&terms->arguments, SPAN_EMPTY, query, error) ||
         !peer_selection_init_as_flags(&terms->selection, &terms->arguments, error) ||
-        !read_quorum(terms, error) || !read_duration(terms, "delay", &terms->delay, error) ||
+        !read_quorum(terms, error) || !read_sticky(terms, error) ||
+        !read_duration(terms, "delay", &terms->delay, error) ||
         !read_duration(terms, "stop_timeout", &terms->stop_timeout, error))
         return false;
     if (terms->stop_timeout > STOP_TIMEOUT_MAX_S * NANOSECONDS_PER_S)

@@ -14,6 +14,7 @@ struct job_terms {
     struct peer_selection selection;
     uint64_t quorum;              /* `alive` */
     uint64_t delay, stop_timeout; /* nanoseconds */
+    bool is_sticky;
     size_t query_size;
     char query[];
 };

@@ -44,6 +44,7 @@ struct local_job {
     bool has_met_rival;     /* another member has been a candidate or a claimant */
     bool has_seen_claim;    /* another member has been a claimant */
     bool is_selected;       /* the local member matches the terms */
+    bool is_only_drained;   /* see peer_is_only_drained */
     struct job_state shown; /* by the local member, which differs if the tag is left out or taken */
 
     struct job_state published;
@@ -52,7 +53,7 @@ struct local_job {
 
     struct job_lease lease;
     bool awaits_lease;    /* a request is in progress */
-    size_t said_majority; /* the highest value that has been recommended for `alive` */
+    size_t said_majority; /* the highest that `alive` has been said to miss */
 
     struct job_run run;
     struct job_health health;

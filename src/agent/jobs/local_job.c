@@ -39,6 +39,7 @@ void local_job_follow_terms(struct local_job *job)
     job->terms = job_terms_keep(candidate->terms);
     job->election.quorum = job->terms->quorum;
     job->election.delay = job->terms->delay;
+    job->election.is_sticky = job->terms->is_sticky;
     reset_lease(job);
     job->jobs->is_stale = true;
 }
@@ -128,8 +129,8 @@ static void warn_if_no_majority(struct local_job *job)
     job->said_majority = majority;
     local_job_log(job, LOG_LEVEL_WARN,
                   "has alive=%" PRIu64 ", which is not a majority of the %zu live members, so both "
-                  "sides of a network partition can run it; use alive=%zu on every candidate",
-                  job->terms->quorum, job->jobs->alive, majority);
+                  "sides of a network partition can run it; " ELECTION_MAJORITY_ADVICE,
+                  job->terms->quorum, job->jobs->alive);
 }
 
 /* --- the tag --- */
@@ -179,17 +180,11 @@ static struct job_state wanted_state(const struct local_job *job, bool short_cla
     return (struct job_state){.role = shows_stop ? JOB_ROLE_STOPPED : JOB_ROLE_NONE};
 }
 
-static bool is_same_state(struct job_state a, struct job_state b)
-{
-    return a.role == b.role && a.condition == b.condition && a.stop_seconds == b.stop_seconds &&
-           a.is_waiting == b.is_waiting;
-}
-
 static enum job_tag_result set_tag(struct local_job *job, struct job_state state, uint64_t now)
 {
     const struct local_jobs_driver *driver = &job->jobs->driver;
     char text[JOB_TAG_VALUE_SIZE];
-    if (is_same_state(state, job->published))
+    if (job_state_equal(state, job->published))
         return JOB_TAG_SET;
     enum job_tag_result result = driver->set_tag(
         driver->context, job->tag, state.role == JOB_ROLE_NONE ? NULL : job_state_text(state, text),
@@ -219,7 +214,7 @@ static void publish(struct local_job *job, uint64_t now)
 
 static bool lacks_quorum(const struct local_job *job, uint64_t now)
 {
-    size_t alive = job->jobs->state == MEMBER_LIST_ISOLATED ? 1 : job->jobs->alive;
+    size_t alive = member_list_reachable(job->jobs->state, job->jobs->alive);
     return job_lease_is_cut_off(&job->lease, now) ||
            (alive < job->terms->quorum && !job_lease_is_valid(&job->lease, now));
 }
@@ -277,6 +272,8 @@ static enum election_result hold_election(struct local_job *job, uint64_t now)
         .eligible = is_standing(job, now) && job->published.role != JOB_ROLE_NONE &&
                     !job_lease_is_cut_off(&job->lease, now),
         .has_lease = job_lease_is_valid(&job->lease, now),
+        .is_running = job->run.runner && job->run.stop_deadline == 0,
+        .is_only_drained = job->is_only_drained,
     };
     return election_decide(&job->election, &input, now);
 }
@@ -312,7 +309,9 @@ void local_job_step(struct local_job *job, uint64_t now)
     if (had_tag || job->published.role == JOB_ROLE_NONE) /* a new tag counts from the next step */
         notify_standbys(job, now);
     warn_if_no_majority(job);
-    job->jobs->wants_step |= job->run.runner ? job->run.stop_deadline != 0 : job->election.chosen;
+    job->jobs->wants_step |= job->run.runner
+                                 ? job->run.stop_deadline != 0 || result == ELECTION_YIELDING
+                                 : job->election.chosen;
 }
 
 /* A claim that is only kept for a runner elsewhere need not be waited for. The member leaves with

@@ -80,7 +80,8 @@ void peer_selection_fini(struct peer_selection *selection)
     *selection = (struct peer_selection){0};
 }
 
-bool peer_is_selected(const struct peer_selection *selection, const struct member_view *member)
+static bool is_alive_with_tags(const struct peer_selection *selection,
+                               const struct member_view *member)
 {
     if (member->status != STATUS_ALIVE)
         return false;
@@ -90,8 +91,22 @@ bool peer_is_selected(const struct peer_selection *selection, const struct membe
         if (expression_match_within(tag->expression, value, selection->budget) != EXPRESSION_YES)
             return false;
     }
+    return true;
+}
+
+bool peer_is_selected(const struct peer_selection *selection, const struct member_view *member)
+{
+    if (!is_alive_with_tags(selection, member))
+        return false;
     if (selection->service.size == 0)
         return true;
     struct member_health health = member_health_of_view(member);
     return eligible_for_work(member_service_fitness(&health, selection->service));
+}
+
+bool peer_is_only_drained(const struct peer_selection *selection, const struct member_view *member)
+{
+    struct member_health health = member_health_of_view(member);
+    return member_is_only_drained(&health, selection->service) &&
+           is_alive_with_tags(selection, member);
 }

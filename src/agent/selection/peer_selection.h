@@ -39,4 +39,7 @@ bool peer_selection_add_tag(struct peer_selection *selection, struct span key, s
 
 bool peer_is_selected(const struct peer_selection *selection, const struct member_view *member);
 
+/* Returns whether the member is in maintenance, and has no other reason not to be selected. */
+bool peer_is_only_drained(const struct peer_selection *selection, const struct member_view *member);
+
 #endif

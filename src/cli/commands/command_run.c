@@ -33,6 +33,8 @@ static const char help[] =
     "  -if-owner                 Run the command once if this member owns NAME, and\n"
     "                            return its exit status. Other members exit with 0.\n"
     "  -service=NAME             Run only where this service is healthy.\n"
+    "  -sticky                   Keep a healthy runner when another member appears.\n"
+    "                            Use it for schedulers.\n"
     "  -stop-timeout=5s          Time between SIGTERM and SIGKILL.\n"
     "  -tag <key>=<regexp>       Run only where this tag matches. "
     "Repeatable.\n" CLIENT_OPTIONS_HELP;
@@ -59,7 +61,7 @@ static bool check_ownership(const struct watch_options *job, struct span filters
         return false;
     if (view.state == MEMBER_LIST_NOT_JOINED)
         return buffer_refuse(error, "the agent has not joined its cluster yet");
-    size_t alive = view.state == MEMBER_LIST_ISOLATED ? 1 : view.alive;
+    size_t alive = member_list_reachable(view.state, view.alive);
     if (alive < (uint64_t)job->alive)
         return buffer_refuse(error, "-alive requires %" PRId64 " members, but the agent sees %zu",
                              job->alive, alive);
@@ -101,6 +103,8 @@ static const char *validate(const struct run_options *options)
         return "The command must follow -- directly; put options before it.";
     if (options->if_owner && options->needs_supervisor)
         return "-agent-timeout, -delay, -format and -stop-timeout do not apply to -if-owner.";
+    if (options->if_owner && job->sticky)
+        return "-sticky does not apply to -if-owner, which has no runner to keep.";
     if (job->service && !service_name_is_valid(span_text(job->service)))
         return "Invalid -service: " SERVICE_NAME_RULE ".";
     return watch_options_check_ranges(job);
@@ -134,6 +138,7 @@ static int run(int argc, char **argv)
         {"format", FLAG_STRING, &job->format, &options.needs_supervisor},
         {"if-owner", FLAG_BOOL, &options.if_owner, NULL},
         {"service", FLAG_STRING, &job->service, NULL},
+        {"sticky", FLAG_BOOL, &job->sticky, NULL},
         {"stop-timeout", FLAG_DURATION, &job->stop_timeout, &options.needs_supervisor},
         {"tag", FLAG_LIST, &job->tags, NULL},
     };

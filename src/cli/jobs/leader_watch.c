@@ -26,6 +26,7 @@
 #include <unistd.h>
 
 #define HANDOVER_POLL_NS (200 * NANOSECONDS_PER_MS)
+#define STICKY_POLL_NS   (50 * NANOSECONDS_PER_MS) /* after the agent has reported a change */
 /* An agent without held tags responds only when it has broadcast the change, or after 5 seconds. */
 #define TAG_TIMEOUT_NS   (10 * NANOSECONDS_PER_S)
 #define LEASE_TIMEOUT_NS (LEASE_ROUND_NS + AGENT_SILENCE_NS)
@@ -48,7 +49,7 @@ struct watch {
     bool refused;               /* the agent has refused the tag, and that has been said */
     bool short_claims;          /* there is no space for the details of a claim */
     bool said_not_joined, said_pending, said_cut_off, said_denied;
-    size_t said_majority; /* the highest value that has been recommended for -alive */
+    size_t said_majority;                  /* the highest that -alive has been said to miss */
     char said_reason[REASON_SIZE_MAX + 1]; /* the last standby_reason */
     pid_t parent;                          /* with a job: the process that the user started */
 };
@@ -123,13 +124,34 @@ static bool observe_members(struct watch *watch)
     return true;
 }
 
+/* Returns NULL if the list does not show this member as alive. */
+static const struct rpc_member *own_member(const struct watch *watch)
+{
+    const struct member_list *list = &watch->view.list;
+    size_t self = member_list_find(list, span_text(watch->view.name));
+    return self < list->count && member_is_alive(&list->members[self]) ? &list->members[self]
+                                                                       : NULL;
+}
+
+static bool is_only_drained(const struct watch *watch)
+{
+    const struct rpc_member *self = own_member(watch);
+    if (!self || member_selection_unmet_tag(watch->selection, self))
+        return false;
+    const struct member_health health = member_health_of(self);
+    return member_is_only_drained(&health, span_text(watch->selection->service));
+}
+
 static enum election_result hold_election(struct watch *watch, bool eligible)
 {
-    const struct election_input input = {.state = watch->view.state,
-                                         .alive = watch->view.alive,
-                                         .eligible = eligible,
-                                         .has_lease =
-                                             job_lease_is_valid(&watch->lease, loop_now())};
+    const struct election_input input = {
+        .state = watch->view.state,
+        .alive = watch->view.alive,
+        .eligible = eligible,
+        .has_lease = job_lease_is_valid(&watch->lease, loop_now()),
+        .is_running = is_leading(watch) && !watch->duty->is_stuck,
+        .is_only_drained = is_only_drained(watch),
+    };
     if (input.state != MEMBER_LIST_NOT_JOINED && !observe_members(watch))
         election_interrupt(watch->election);
     return election_decide(watch->election, &input, loop_now());
@@ -143,15 +165,6 @@ static bool send_tag(struct watch *watch, struct job_state state, struct buffer 
     watch->view.stale = true;
     return job_tag_send(watch->client, watch->election->tag, state,
                         within_lease(watch, TAG_TIMEOUT_NS), error);
-}
-
-/* Returns NULL if the list does not show this member as alive. */
-static const struct rpc_member *own_member(const struct watch *watch)
-{
-    const struct member_list *list = &watch->view.list;
-    size_t self = member_list_find(list, span_text(watch->view.name));
-    return self < list->count && member_is_alive(&list->members[self]) ? &list->members[self]
-                                                                       : NULL;
 }
 
 /* Returns true if the tag is missing, which a reload of an agent without held tags can cause. An
@@ -183,8 +196,7 @@ static struct job_state own_state(const struct watch *watch, bool is_chosen)
 static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
 {
     struct job_state state = own_state(watch, is_chosen);
-    if (state.role == watch->published.role && state.condition == watch->published.condition &&
-        state.is_waiting == watch->published.is_waiting && !is_tag_lost(watch))
+    if (job_state_equal(state, watch->published) && !is_tag_lost(watch))
         return true;
     if (send_tag(watch, state, error)) {
         watch->published = state;
@@ -193,7 +205,7 @@ static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
     }
     if (rpc_client_failure(watch->client) != RPC_CLIENT_REFUSED)
         return false;
-    if (state.role == JOB_ROLE_RUNNER && (state.condition != JOB_READY || state.is_waiting)) {
+    if (job_state_has_details(state)) {
         watch->short_claims = true;
         buffer_reset(error);
         return true;
@@ -276,8 +288,8 @@ static void warn_if_no_majority(struct watch *watch)
         return;
     watch->said_majority = majority;
     advise("-alive=%" PRIu64 " is not a majority of the %zu live members, so both sides of a "
-           "network partition can have a leader; use -alive=%zu on every candidate",
-           quorum, watch->view.alive, majority);
+           "network partition can have a leader; " ELECTION_MAJORITY_ADVICE,
+           quorum, watch->view.alive);
 }
 
 /* Comes before each request to the agent, because that may block. */
@@ -339,8 +351,9 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
 /* Waits for the next step, which comes sooner if something has changed or is about to. */
 static bool wait_for_step(struct watch *watch, bool pending, struct buffer *error)
 {
-    uint64_t soon = loop_now() + HANDOVER_POLL_NS;
-    uint64_t late = pending ? soon : loop_now() + RUNNER_HEARTBEAT_NS;
+    bool is_yielding = watch->election->drained_at != 0;
+    uint64_t soon = loop_now() + (watch->election->is_sticky ? STICKY_POLL_NS : HANDOVER_POLL_NS);
+    uint64_t late = loop_now() + (pending || is_yielding ? HANDOVER_POLL_NS : RUNNER_HEARTBEAT_NS);
     for (uint64_t until; (!is_exiting() || watch->duty->is_stuck) &&
                          loop_now() < (until = watch->view.stale ? soon : late);)
         if (!client_wait(watch->client, until, error))
@@ -529,7 +542,8 @@ int leader_watch(const struct client_options *client, int64_t agent_timeout,
                           .selection = selection,
                           .election = election,
                           .duty = duty,
-                          .outage = {.timeout = agent_timeout}};
+                          .outage = {.timeout = agent_timeout},
+                          .view = {.wants_changes = election->is_sticky}};
     job_lease_init(&watch.lease, election->tag, election->quorum,
                    duty->stop_timeout + ELECTION_MARGIN_NS);
     watch.claim = (struct job_claim){

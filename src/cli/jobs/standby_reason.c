@@ -43,7 +43,7 @@ static void explain_service(struct buffer *out, const char *name, const struct r
 
 static void explain_quorum(struct buffer *out, uint64_t quorum, const struct agent_view *view)
 {
-    size_t alive = view->state == MEMBER_LIST_ISOLATED ? 1 : view->alive;
+    size_t alive = member_list_reachable(view->state, view->alive);
     if (alive < quorum)
         buffer_printf(next_condition(out),
                       "-alive requires %" PRIu64 " members, but the agent sees %zu", quorum, alive);

@@ -40,6 +40,7 @@ int watch_leader(const struct watch_options *options, struct span filters)
         .tag = options->run ? tag : NULL,
         .quorum = (uint64_t)options->alive,
         .delay = (uint64_t)options->delay,
+        .is_sticky = options->sticky,
     };
     struct leader_duty duty = {
         .exec = options->command,

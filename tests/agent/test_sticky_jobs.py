@@ -1,0 +1,131 @@
+"""Sticky jobs on real agents, over HTTP and under `serf run`. tests/unit/agent/jobs has the rules under random faults."""
+
+import json
+import signal
+from contextlib import ExitStack
+
+import pytest
+
+from agents import OURS, wait_until
+from http_api import Api
+from jobs import Job, Workers
+from previous import previous_release
+
+MARKED = "running:2:sticky"
+
+
+@pytest.fixture
+def job(tmp_path):
+    """For this job, db-2 ranks above db-1."""
+    job = Job(tmp_path, "backup")
+    yield job
+    assert job.overlaps() == []
+
+
+@pytest.fixture(params=["http", "serf run"])
+def stand(request, job):
+    """Makes an agent's member a candidate."""
+    with Workers() as worker, ExitStack() as stack:
+        def start(agent, sticky=True, program=OURS, **options):
+            options = {"delay": "300ms", "stop_timeout": "2s", **options, **({"sticky": "true"} if sticky else {})}
+            if request.param == "http":
+                worker(agent, [job], "&".join(f"{key}={value}" for key, value in options.items()), stop_seconds=0)
+                return
+            flags = [f"-{key.replace('_', '-')}={value}" for key, value in options.items()]
+            script = f"echo {agent.name} $$ >>{job.directory}/starts; " + job.flags(agent, stop=":")[1].removeprefix("-run=")
+            process = agent.background("run", *flags, job.key, "--", "sh", "-c", script, program=program)
+            stack.callback(process.wait)
+            stack.callback(process.terminate)
+        yield start
+
+
+def state(observer, member):
+    return observer.members().get(member.name, {}).get("tags", {}).get("job:backup")
+
+
+def wait_state(observer, member, expected):
+    wait_until(lambda: (state(observer, member) == expected, state(observer, member)), f"{member.name} shows {expected}")
+
+
+def starts(job):
+    return [name for name, _ in job.starts()]
+
+
+def start_incumbent(cluster, job, stand, *flags, **options):
+    first = cluster.agent(OURS, "db-1", *flags)
+    stand(first, **options)
+    job.wait_runner([first])
+    wait_state(first, first, MARKED)
+    return first
+
+
+@pytest.mark.parametrize("sticky", [True, False], ids=["sticky", "plain"])
+def test_a_runner_keeps_its_job_from_a_newcomer_of_higher_rank_until_it_is_drained(cluster, job, stand, sticky):
+    first = start_incumbent(cluster, job, stand)
+    second = cluster.grow(OURS, "db-2", join=[first])
+    stand(second, sticky)
+    wait_state(first, second, "standby:2")
+    first.cli("maint", "-enable")
+    job.wait_runner([second])
+    wait_state(first, second, MARKED if sticky else "running:2")
+    assert starts(job) == ["db-1", "db-2"]
+
+
+def test_a_runner_keeps_its_job_when_the_previous_one_leaves_maintenance_or_wakes_from_a_hang(cluster, job, stand):
+    preferred = cluster.agent(OURS, "db-2", profile="local")
+    stand(preferred)
+    job.wait_runner([preferred])
+    other = cluster.grow(OURS, "db-1", profile="local", join=[preferred])
+    stand(other)
+    wait_state(preferred, other, "standby:2")
+    preferred.process.send_signal(signal.SIGSTOP)
+    try:
+        job.wait_runner([other])
+        wait_state(other, other, MARKED)
+    finally:
+        preferred.process.send_signal(signal.SIGCONT)
+    wait_state(other, preferred, "standby:2")
+    for flag, shown in ("-enable", "drained:2"), ("-disable", "standby:2"):
+        preferred.cli("maint", flag)
+        wait_state(other, preferred, shown)
+    assert (job.runners(), starts(job)) == (["db-1"], ["db-2", "db-1"])
+
+
+@pytest.mark.parametrize("options", [{}, {"service": "web"}], ids=["anywhere", "with a service"])
+def test_a_drained_runner_is_still_working_when_its_successor_claims_the_job(cluster, job, stand, options):
+    config = {"services": {"web": {"port": 80}}}
+    first = cluster.agent(OURS, "db-1", config=config)
+    stand(first, delay="3s", **options)
+    job.wait_runner([first])
+    second = cluster.grow(OURS, "db-2", join=[first], config=config)
+    stand(second, delay="3s", **options)
+    wait_state(first, second, "standby:2")
+    watcher, shown, seen = Api(second).watch(), {}, []
+    first.cli("maint", "-enable")
+    while shown.get("db-2") != MARKED:
+        member = watcher.next("member-up")["member"]
+        shown[member["name"]] = member["tags"].get("job:backup")
+        seen.append(dict(shown))
+    assert {"db-1": "running:2:drained:sticky", "db-2": "running:2"} in seen
+    job.wait_runner([second])
+
+
+def test_a_candidate_of_the_last_release_waits_for_a_sticky_runner(cluster, job, stand):
+    first = start_incumbent(cluster, job, stand)
+    old = cluster.grow(previous_release("c56f87c"), "db-2", join=[first])
+    stand(old, sticky=False, program=old.program)
+    wait_state(first, old, "running:2")
+    assert (job.runners(), state(first, first)) == (["db-1"], MARKED)
+    first.cli("maint", "-enable")
+    job.wait_runner([old])
+    first.cli("maint", "-disable")
+    wait_state(old, first, "standby:2")
+    assert [each["runners"] for each in json.loads(old.cli("status", "-format=json"))["jobs"]] == [["db-2"]]
+
+
+def test_sticky_false_is_the_default(cluster):
+    agent = cluster.agent(OURS, "db-1")
+    stream = Api(agent).stand("backup?sticky=false&delay=0&stop_timeout=1s")
+    stream.next("start")
+    assert [stream.next_block() for _ in range(2)] == [{"": "heartbeat"}] * 2
+    assert state(agent, agent) == "running:1"
