@@ -3,6 +3,13 @@
 
 import { EventEmitter } from "node:events";
 
+declare global {
+  // Older versions of TypeScript's library and of @types/node lack this.
+  interface SymbolConstructor {
+    readonly asyncDispose: unique symbol;
+  }
+}
+
 /**
  * Connects to the local agent, and keeps the process alive until close(). This also succeeds if the
  * agent is down, or after two seconds if it hangs. The client then keeps trying, and meanwhile
@@ -87,6 +94,8 @@ export interface Cluster extends EventEmitter {
 
   /** Stops the jobs and hands them over, flushes, and disconnects. Await it before process.exit(). */
   close(): Promise<void>;
+  /** Calls close(), for `await using`. */
+  [Symbol.asyncDispose](): Promise<void>;
 
   /** Events may have been missed, so reload what depends on them. */
   on(event: "reset", listener: (reason: string) => void): this;
@@ -95,14 +104,19 @@ export interface Cluster extends EventEmitter {
 }
 
 export interface CacheOptions {
-  /** Concurrent misses of one key wait for one load, instead of each calling its own loader. */
+  /**
+   * Concurrent misses of one key wait for one load. If that load fails or takes five seconds, one
+   * of them calls its own loader.
+   */
   shareLoads?: boolean;
 }
 
 /** A synchronous store, such as a Map or an LRUCache. */
 export interface Store<Value> {
   get(key: string): Value | undefined;
-  set(key: string, value: Value): unknown;
+  // The type of the values must be inferred from get(), because an LRUCache's set() takes more.
+  // This is how to write NoInfer<Value> before TypeScript 5.4.
+  set(key: string, value: [Value][Value extends unknown ? 0 : never]): unknown;
   delete(key: string): unknown;
   clear(): unknown;
 }
@@ -115,11 +129,14 @@ export interface Store<Value> {
 export interface Cache<Value> {
   /** Whether this process can receive invalidations. If not, every get() loads its value. */
   readonly active: boolean;
-  /** Returns the cached value, or calls load() and caches its result, unless that is undefined. */
-  get(key: string, load: () => Value | PromiseLike<Value>): Promise<Value>;
+  /**
+   * Returns the cached value, or calls load() and caches its result, unless that is undefined.
+   * load() must read only current, committed data, and no other cached entry.
+   */
+  get<Loaded extends Value | undefined = Value>(key: string, load: () => Loaded | PromiseLike<Loaded>): Promise<Value | Loaded>;
   /**
    * Drops a key here at once, and everywhere else in the background. Call it after the write has
-   * been committed. It never waits for the agent.
+   * been committed. It never waits for the agent, so await the cluster's close() before you exit.
    */
   invalidate(key: string): Promise<void>;
   /** Invalidates all keys, in every process. */
@@ -128,7 +145,8 @@ export interface Cache<Value> {
 
 /**
  * Works until the signal aborts, and settles once the work has stopped. If it returns earlier, the
- * process logs a warning and keeps the job. Nothing can stop work that it has left running.
+ * process logs a warning and keeps the job. Nothing can stop work that it has left running. The signal
+ * can abort during any await, so check `signal.aborted` before you wait for its event.
  */
 export type Run = (signal: AbortSignal) => unknown;
 
@@ -167,6 +185,8 @@ export interface Job {
   readonly reason: string | undefined;
   /** Stops the work, hands the job over, and withdraws. Waits for up to `stopTimeout`. */
   close(): Promise<void>;
+  /** Calls close(), for `await using`. */
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 export interface Peer {
@@ -232,7 +252,9 @@ export interface Response extends Message {
 }
 
 export class CserfError extends Error {
-  constructor(message: string, code: string);
+  constructor(message: string, code: string, options?: { cause?: unknown });
+  /** The underlying error, such as that of the socket. */
+  cause?: unknown;
   /**
    * An error code of the agent's HTTP API, or one of these:
    * - unreachable: There is no connection to the agent, so nothing was sent.

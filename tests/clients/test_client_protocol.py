@@ -223,7 +223,8 @@ def test_a_job_without_a_runner_warns_once_for_each_reason_and_episode(apps, app
     assert warnings_after("other-member", "handover") == []
     assert warnings_after("agent-starting", "agent-starting!", "handover!", "agent-starting!") == ["agent-starting", "handover"]
     assert warnings_after("failed!", "failed", "failed!") == ["failed", "failed"]
-    assert warnings_after("no-quorum", "no-quorum!", "no-quorum", "no-quorum!", "handover!", "no-quorum!") == ["no-quorum", "handover"]
+    assert warnings_after("no-quorum", "no-quorum!", "no-quorum") == ["no-quorum"]
+    assert warnings_after("no-quorum!", "handover!", "no-quorum!") == ["no-quorum", "handover"]
     job.send(START)
     apps.wait_runner()
     assert app("reason", "scheduler") is None

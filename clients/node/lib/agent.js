@@ -3,6 +3,7 @@
 
 const { once } = require("node:events");
 const http = require("node:http");
+const { parseAddress, parseToken } = require("./address.js");
 const { BusyError, CserfError, TooLargeError, UnavailableError, toCserfError } = require("./errors.js");
 const { within } = require("./timers.js");
 
@@ -88,21 +89,25 @@ class Stream {
   }
 }
 
+/**
+ * Returns a pool that never sends the token through a proxy. The global pool may, and in Deno, so does
+ * any pool without a `proxyEnv` of its own.
+ * @param {http.AgentOptions} [options]
+ */
+function directPool(options) {
+  const direct = { ...options, proxyEnv: {} };
+  return new http.Agent(direct);
+}
+
 class Agent {
-  // Unlike the global pool, a pool of our own never sends the token through a proxy.
-  #pool = new http.Agent({ keepAlive: true, maxFreeSockets: 2 });
+  #pool = directPool({ keepAlive: true, maxFreeSockets: 2 });
   #endpoint;
   #headers;
 
   /** @param {string} address @param {string} token */
   constructor(address, token) {
-    const [valid, socketPath, host, port] = /^(?:unix:(.+)|\[?([\w.:%-]*)\]?:(\d+))$/.exec(address) ?? [];
-    if (!valid || Number(port) > 65535) {
-      throw new TypeError(`invalid agent address "${address}": expected HOST:PORT or unix:PATH`);
-    }
-    if (/\p{Cc}/u.test(token)) throw new TypeError("the agent's token contains a control character, such as a newline");
-    this.#endpoint = { socketPath, host, port, autoSelectFamily: true };
-    this.#headers = { Host: "localhost", Authorization: `Bearer ${Buffer.from(token).toString("latin1")}` };
+    this.#endpoint = { ...parseAddress(address), autoSelectFamily: true };
+    this.#headers = { Host: "localhost", Authorization: `Bearer ${Buffer.from(parseToken(token)).toString("latin1")}` };
   }
 
   /**
@@ -111,7 +116,7 @@ class Agent {
    */
   async open(method, path, lastEventId = "") {
     const headers = lastEventId ? { ...this.#headers, "Last-Event-ID": lastEventId } : this.#headers;
-    const options = { method, path, headers, agent: new http.Agent() };
+    const options = { method, path, headers, agent: directPool() };
     return this.#request(options, undefined, SILENCE_TIMEOUT_MS, async (response) => new Stream(response));
   }
 

@@ -2,9 +2,19 @@
 "use strict";
 
 const { inspect } = require("node:util");
+const { TURNS_MAX, Ticket, isInLoader, runLoader } = require("./loads.js");
 const { CLEAR } = require("./outbox.js");
 
 /** @import * as api from ".." */
+/** @import { Watch } from "./watch.js" */
+
+const EVENT_PREFIX = "invalidate:";
+const JOIN_GRACE_MS = 10_000; // An ordinary start is not worth a warning.
+/** @type {Record<string, string>} */
+const PAUSE_REASONS = {
+  "isolated": "the agent has lost all other members; start another replica, or prune the members that are gone for good",
+  "not-joined": 'the agent has not joined its cluster; check its seed nodes with "serf status"',
+};
 
 /** @param {unknown} key */
 function checkKey(key) {
@@ -14,24 +24,26 @@ function checkKey(key) {
 
 /** @template Value */
 class Cache {
-  /**
-   * A load may store its value only if its ticket is still here. An invalidation removes the
-   * ticket, because the load may have read the data before the write.
-   * @type {Map<string, symbol>}
-   */
+  /** @type {Map<string, Ticket<Value>>} */
   #tickets = new Map();
+  #warnedOfNesting = false;
   #damaged = false;
   #mayHaveLostEvents;
+  #name;
+  #shareLoads;
   #store;
   #watch;
   #outbox;
   #logger;
 
   /**
-   * @param {string} eventName @param {api.Store<Value>} store @param {import("./watch.js").Watch} watch
+   * @param {{ name: string, store: api.Store<Value>, shareLoads: boolean }} cache @param {Watch} watch
    * @param {import("./outbox.js").Outbox} outbox @param {api.Logger} logger
    */
-  constructor(eventName, store, watch, outbox, logger) {
+  constructor({ name, store, shareLoads }, watch, outbox, logger) {
+    const eventName = EVENT_PREFIX + name;
+    this.#name = name;
+    this.#shareLoads = shareLoads;
     this.#store = store;
     this.#watch = watch;
     this.#outbox = outbox;
@@ -39,8 +51,8 @@ class Cache {
     this.#mayHaveLostEvents = !this.active;
     this.#drop(CLEAR);
     // The cache goes first, so that the application's listeners find it up to date.
-    watch.prependListener("record", ({ event, name, payload, reason, member_list: state }) => {
-      if (event === "user" && name === eventName) this.#drop(payload);
+    watch.prependListener("record", ({ event, name: sent, payload, reason, member_list: state }) => {
+      if (event === "user" && sent === eventName) this.#drop(payload);
       // "missed" and "dropped" concern what this member receives. They can reach all members at
       // once, so answering them with a broadcast would cause a storm of clears.
       if (event === "reset") this.#repair({ missed: true, lost: reason !== "missed" && reason !== "dropped" });
@@ -55,19 +67,17 @@ class Cache {
   /** @param {string} key @param {() => Value | PromiseLike<Value>} load */
   async get(key, load) {
     checkKey(key);
-    if (!this.active) return load();
-    const cached = this.#store.get(key);
-    if (cached instanceof Promise) throw new TypeError("a cache needs a synchronous store, but its get() returned a promise");
-    if (cached !== undefined) return cached;
-    const ticket = this.#tickets.get(key) ?? Symbol();
-    this.#tickets.set(key, ticket);
-    try {
-      const value = await load();
-      if (value !== undefined && this.#tickets.get(key) === ticket) this.#store.set(key, value);
-      return value;
-    } finally {
-      if (this.#tickets.get(key) === ticket) this.#tickets.delete(key);
+    if (!this.#warnedOfNesting && isInLoader()) this.#warnOfNesting();
+    for (let turns = 0; this.active; turns++) {
+      const cached = this.#store.get(key);
+      if (cached instanceof Promise) throw new TypeError("a cache needs a synchronous store, but its get() returned a promise");
+      if (cached !== undefined) return cached;
+      const ticket = this.#tickets.get(key) ?? new Ticket();
+      if (!ticket.turn || turns === TURNS_MAX) return this.#load(key, ticket, load);
+      await ticket.turn;
+      if (ticket.result) return ticket.result.value;
     }
+    return runLoader(load);
   }
 
   /** @param {string} key */
@@ -79,6 +89,29 @@ class Cache {
 
   clear() {
     return this.invalidate(CLEAR);
+  }
+
+  /** @param {string} key @param {Ticket<Value>} ticket @param {() => Value | PromiseLike<Value>} load */
+  async #load(key, ticket, load) {
+    this.#tickets.set(key, ticket);
+    if (this.#shareLoads) ticket.beginTurn();
+    ticket.loads++;
+    try {
+      const value = await runLoader(load);
+      ticket.result ??= { value };
+      if (value !== undefined && this.#tickets.get(key) === ticket) this.#store.set(key, value);
+      return value;
+    } finally {
+      ticket.loads--;
+      ticket.endTurn();
+      if (this.#tickets.get(key) === ticket && (ticket.result || ticket.loads === 0)) this.#tickets.delete(key);
+    }
+  }
+
+  #warnOfNesting() {
+    this.#warnedOfNesting = true;
+    this.#logger.warn(`cserf: A loader reads the cache "${this.#name}". Invalidations arrive in any order, so its result can ` +
+      "stay stale until it expires; load from the database, or combine the entries after get() has returned");
   }
 
   /**
@@ -107,12 +140,35 @@ class Cache {
         this.#tickets.delete(key);
         this.#store.delete(key);
       }
+      if (this.#damaged) this.#logger.warn(`cserf: Cache "${this.#name}" is no longer bypassed`);
       this.#damaged = false;
     } catch (error) {
-      this.#logger.error(`cserf: Bypassing a cache until its store can be cleared: ${inspect(error)}`);
+      const complaint = `cserf: Bypassing a cache until its store can be cleared: "${this.#name}": ${inspect(error)}`;
+      if (!this.#damaged) this.#logger.error(complaint);
       this.#damaged = true;
     }
   }
 }
 
-module.exports = { Cache };
+/**
+ * Logs when a cluster's caches stop and resume. The watch itself logs the loss of the agent.
+ * @param {Watch} watch @param {api.Logger} logger
+ */
+function reportPauses(watch, logger) {
+  let reported = "usable";
+  let notJoinedSince = Infinity;
+  function report() {
+    const { state } = watch;
+    notJoinedSince = state === "not-joined" ? Math.min(notJoinedSince, performance.now()) : Infinity;
+    if (state === reported || (state === "disconnected" && !watch.error)) return;
+    if (state === "not-joined" && performance.now() < notJoinedSince + JOIN_GRACE_MS) return;
+    reported = state;
+    if (state === "disconnected") return;
+    const pause = `cserf: Caching is off, so every read calls its loader: ${PAUSE_REASONS[state] ?? state}`;
+    logger.warn(state === "usable" ? "cserf: Caching has resumed" : pause);
+  }
+  watch.on("record", report);
+  report();
+}
+
+module.exports = { Cache, EVENT_PREFIX, reportPauses };

@@ -3,10 +3,12 @@
 
 const { inspect, types } = require("node:util");
 const { Agent, url } = require("./agent.js");
-const { Cache } = require("./cache.js");
+const { Cache, EVENT_PREFIX, reportPauses } = require("./cache.js");
+const { ASYNC_DISPOSE } = require("./dispose.js");
 const { Emitter } = require("./emitter.js");
 const { BusyError, CserfError, UnavailableError, toCserfError } = require("./errors.js");
 const { Job } = require("./job.js");
+const { safeLogger } = require("./logger.js");
 const { Outbox } = require("./outbox.js");
 const { Peers } = require("./peers.js");
 const { Standalone } = require("./standalone.js");
@@ -88,6 +90,14 @@ class Cluster extends Emitter {
   #subscribers;
   /** Aborting a job's signal also kills the child processes that were spawned with it. */
   #closeJobs = () => Promise.all([...this.#jobs].map((job) => job.close()));
+  #onExit = () => {
+    const isSending = this.#queuedEvents > 0 || [...this.#outboxes.values()].some((outbox) => outbox.draining);
+    if (isSending && this.#agent instanceof Agent) {
+      this.#logger.error("cserf: Exiting with events or invalidations that the agent has not accepted, so they may be lost; " +
+        "await cluster.close() before process.exit()");
+    }
+    this.#closeJobs();
+  };
 
   /** @param {api.ConnectOptions} options @returns {Promise<api.Cluster>} */
   static async connect(options = {}) {
@@ -98,7 +108,8 @@ class Cluster extends Emitter {
   }
 
   /** @param {api.ConnectOptions} options */
-  constructor({ address, token, standalone = false, logger = console, ...unknown }) {
+  constructor({ address, token, standalone = false, logger: given = console, ...unknown }) {
+    const logger = safeLogger(given);
     super(logger);
     rejectUnknown(unknown);
     checkFlag("standalone", standalone);
@@ -107,14 +118,14 @@ class Cluster extends Emitter {
     this.#agent = standalone ? new Standalone((record) => void this.#watch.emit("record", record)) : new Agent(address, token);
     this.#logger = logger;
     this.#subscribers = new Emitter(logger).setMaxListeners(0);
-    this.#watch = new Watch(this.#agent, logger, watchUrl([])).setMaxListeners(0);
+    this.#watch = new Watch(this.#agent, logger, watchUrl([]), "nothing is cached and no events arrive").setMaxListeners(0);
     this.#watch.on("record", (record, previousState) => {
       if (record.event === "reset") this.emit("reset", record.reason);
       else this.#subscribers.emit(`${record.event} ${record.name}`, record);
       const wasConnected = previousState !== "disconnected";
       if (record.member_list && this.connected !== wasConnected) this.emit(wasConnected ? "disconnect" : "connect");
     });
-    process.on("exit", this.#closeJobs);
+    process.on("exit", this.#onExit);
   }
 
   get name() {
@@ -126,10 +137,13 @@ class Cluster extends Emitter {
   }
 
   /** @type {api.Cluster["cache"]} */
-  cache(name, store, { shareLoads = false } = {}) {
+  cache(name, store, options) {
     this.#checkOpen();
+    const { shareLoads = false, ...unknown } = options ?? {};
+    // Version 0.14.0 ignored a third argument, so this cannot be an error.
+    for (const option of Object.keys(unknown)) this.#logger.warn(`cserf: Ignoring the unknown cache option "${option}"`);
     checkFlag("shareLoads", shareLoads);
-    const eventName = `invalidate:${checked(name)}`;
+    const eventName = EVENT_PREFIX + checked(name);
     if (![store?.get, store?.set, store?.delete, store?.clear].every((method) => typeof method === "function")) {
       throw new TypeError("a cache needs a store with get, set, delete and clear, such as a Map");
     }
@@ -137,7 +151,8 @@ class Cluster extends Emitter {
     this.#updateWatch(eventName);
     const outbox = new Outbox(this.#agent, this.#logger, eventName);
     this.#outboxes.set(eventName, outbox);
-    return new Cache(eventName, store, this.#watch, outbox, this.#logger);
+    if (this.#outboxes.size === 1) reportPauses(this.#watch, this.#logger);
+    return /** @type {api.Cache<any>} */ (new Cache({ name, store, shareLoads }, this.#watch, outbox, this.#logger));
   }
 
   /** @type {api.Cluster["job"]} */
@@ -157,7 +172,7 @@ class Cluster extends Emitter {
     this.#checkOpen();
     rejectUnknown(unknown);
     const path = watchUrl([], { service, tags });
-    const watch = this.#peerLists.get(path)?.watch ?? new Watch(this.#agent, this.#logger, path);
+    const watch = this.#peerLists.get(path)?.watch ?? new Watch(this.#agent, this.#logger, path, "a list of peers is empty");
     const peers = this.#peerLists.get(path)?.peers ?? new Peers(watch, this.#logger);
     this.#peerLists.set(path, { watch, peers });
     await watch.attempted;
@@ -221,6 +236,10 @@ class Cluster extends Emitter {
     return this.#closing;
   }
 
+  [ASYNC_DISPOSE]() {
+    return this.close();
+  }
+
   async #shutDown() {
     await this.#closeJobs();
     if (!(await this.flush())) this.#logger.error("cserf: Closing with events or invalidations that the agent has not accepted");
@@ -229,7 +248,7 @@ class Cluster extends Emitter {
     for (const { watch } of this.#peerLists.values()) watch.close();
     for (const outbox of this.#outboxes.values()) outbox.closed = true;
     this.#agent.close();
-    process.off("exit", this.#closeJobs);
+    process.off("exit", this.#onExit);
   }
 
   #checkOpen() {

@@ -2,9 +2,9 @@
 "use strict";
 
 class CserfError extends Error {
-  /** @param {string} message @param {string} code */
-  constructor(message, code) {
-    super(message);
+  /** @param {string} message @param {string} code @param {ErrorOptions} [options] */
+  constructor(message, code, options) {
+    super(message, options);
     this.name = new.target.name;
     this.code = code;
   }
@@ -21,11 +21,12 @@ class UnavailableError extends CserfError {}
  */
 function toCserfError(error) {
   if (error instanceof CserfError) return error;
-  const cause = error.errors?.[0] ?? error; // "localhost" can fail at two addresses.
-  if (cause.syscall === "connect" || cause.syscall === "getaddrinfo") {
-    return new UnavailableError(`cannot reach the agent: ${cause.message}; start it, or check SERF_RPC_ADDR`, "unreachable");
+  const { message, syscall } = error?.errors?.[0] ?? error ?? {}; // "localhost" can fail at two addresses.
+  const options = { cause: error };
+  if (syscall === "connect" || syscall === "getaddrinfo") {
+    return new UnavailableError(`cannot reach the agent: ${message}; start it, or check SERF_RPC_ADDR`, "unreachable", options);
   }
-  return new UnavailableError(`lost the connection to the agent: ${cause.message}`, "disconnected");
+  return new UnavailableError(`lost the connection to the agent: ${message}`, "disconnected", options);
 }
 
 module.exports = { BusyError, CserfError, TooLargeError, UnavailableError, toCserfError };

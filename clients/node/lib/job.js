@@ -8,6 +8,7 @@ const { once } = require("node:events");
 const { setImmediate: nextTurn, setTimeout: sleep } = require("node:timers/promises");
 const { inspect } = require("node:util");
 const { Agent, url } = require("./agent.js");
+const { ASYNC_DISPOSE } = require("./dispose.js");
 const { CserfError, toCserfError } = require("./errors.js");
 const { backOff, within } = require("./timers.js");
 
@@ -96,6 +97,10 @@ class Job {
     if (this.#handedOver) await within(this.#stopTimeoutMs, this.#handedOver);
   }
 
+  [ASYNC_DISPOSE]() {
+    return this.close();
+  }
+
   /** @param {Agent | Standalone} agent @param {string} path */
   async #stand(agent, path) {
     let failures = 0;
@@ -116,7 +121,7 @@ class Job {
     // Version 0.14.0 has one code for every bad parameter, so only its message tells them apart.
     if (error.code === "not-found" || error.message.startsWith('unknown parameter "sticky"')) {
       const needs = this.#sticky ? "sticky jobs need cserf 0.15.0" : "jobs need cserf 0.14.0";
-      error = new CserfError(`${needs} or later; upgrade the agent`, "agent-too-old");
+      error = new CserfError(`${needs} or later; upgrade the agent`, "agent-too-old", { cause: error });
     }
     if (this.#closed.signal.aborted || error.code === this.error?.code) return;
     this.#logger.error(`cserf: Job "${this.name}" cannot run in this process: ${error.message}`);
@@ -185,8 +190,7 @@ class Job {
       const complaint = `cserf: Job "${this.name}" has no runner in the cluster, and is on standby here (${reason}): ${message}`;
       if (!this.#warnedOf.has(reason)) this.#logger.warn(complaint);
       this.#warnedOf.add(reason);
-    } else if (changed && this.#logger !== console) {
-      // console.info cannot be turned off, and would write into the program's standard output.
+    } else if (changed) {
       this.#logger.info?.(`cserf: Job "${this.name}" is on standby: ${message}`);
     }
   }
@@ -207,7 +211,8 @@ class Job {
   /** @param {AbortController} stopping @param {(failure: string) => Promise<unknown>} report */
   async #run(stopping, report) {
     const aborted = once(stopping.signal, "abort");
-    const complaint = `cserf: Job "${this.name}" has not stopped within ${this.#stopTimeoutMs} ms, and may run twice`;
+    const complaint = `cserf: Job "${this.name}" has not stopped within ${this.#stopTimeoutMs} ms, and may run twice. ` +
+      'This process is no candidate until the job returns; check signal.aborted before you wait for "abort"';
     const overdue = aborted.then(() => setTimeout(() => this.#logger.error(complaint), this.#stopTimeoutMs));
     this.#interrupt = () => stopping.abort();
     this.running = true;

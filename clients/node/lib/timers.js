@@ -1,6 +1,7 @@
 // Backoff and timeouts.
 "use strict";
 
+const { setImmediate } = require("node:timers"); // jsdom has no such global.
 const timers = require("node:timers/promises");
 
 /**

@@ -13,6 +13,7 @@ const { backOff, within } = require("./timers.js");
 
 const STARTUP_TIMEOUT_MS = 2000;
 const DISCONNECTED = { event: "member-list", member_list: "disconnected" };
+const HEARTBEAT = { event: "heartbeat" };
 
 /** @param {string[]} names @param {api.Filter} [filter] */
 function watchUrl(names, filter) {
@@ -22,7 +23,8 @@ function watchUrl(names, filter) {
 
 /**
  * Emits each "record", and "state" for those that have the state of the member list. Losing the
- * agent is reported like any other change of that state, which is then "disconnected".
+ * agent is reported like any other change of that state, which is then "disconnected". A
+ * heartbeat becomes a record too.
  */
 class Watch extends EventEmitter {
   /** @type {string | undefined} */
@@ -39,12 +41,15 @@ class Watch extends EventEmitter {
   #silentAt = Infinity;
   #path;
 
-  /** @param {Agent | Standalone} agent @param {api.Logger} logger @param {string} path */
-  constructor(agent, logger, path) {
+  /**
+   * @param {Agent | Standalone} agent @param {api.Logger} logger @param {string} path
+   * @param {string} loss Tells the log what is missing without the agent.
+   */
+  constructor(agent, logger, path, loss) {
     super();
     this.#path = path;
-    if (agent instanceof Agent) this.#run(agent, logger);
-    else queueMicrotask(() => this.#deliver(MEMBERS));
+    if (agent instanceof Agent) this.#run(agent, logger, loss);
+    else Promise.resolve(MEMBERS).then((record) => this.#deliver(record)); // Fake timers hold back queueMicrotask.
   }
 
   get state() {
@@ -69,13 +74,15 @@ class Watch extends EventEmitter {
     this.#deliver(DISCONNECTED);
   }
 
-  /** @param {Agent} agent @param {api.Logger} logger */
-  async #run(agent, logger) {
+  /** @param {Agent} agent @param {api.Logger} logger @param {string} loss */
+  async #run(agent, logger, loss) {
     let failures = 0;
     while (!this.#closed.signal.aborted) {
       const error = await this.#follow(agent, this.#path).catch(toCserfError);
       if (!error) continue;
-      if (error.code !== this.error?.code) logger.warn(`cserf: Cannot watch the cluster, and will keep trying: ${error.message}`);
+      if (error.code !== this.error?.code) {
+        logger.warn(`cserf: Cannot watch the cluster, and will keep trying: ${error.message}. Until then, ${loss}`);
+      }
       failures = this.error ? failures + 1 : 0;
       this.error = error;
       this.#deliver(DISCONNECTED);
@@ -98,12 +105,22 @@ class Watch extends EventEmitter {
         this.error = undefined;
         this.#lastEventId = stream.lastEventId || this.#lastEventId;
         this.#silentAt = performance.now() + SILENCE_TIMEOUT_MS;
-        for (const record of records) this.#deliver(record);
+        this.#deliverAll(records.length > 0 ? records : [HEARTBEAT]);
       }
     } catch (error) {
       if (stream === this.#stream) throw error;
     } finally {
       stream.close();
+    }
+  }
+
+  /** @param {Json[]} records */
+  #deliverAll(records) {
+    try {
+      for (const record of records) this.#deliver(record);
+    } catch (error) {
+      this.#deliver({ event: "reset", reason: "missed" }); // The position is already past these records.
+      throw error;
     }
   }
 

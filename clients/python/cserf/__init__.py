@@ -1,11 +1,20 @@
 """Singleton jobs, cache invalidation, peers, events and queries through a local cserf agent.
 
-    scheduler.start(paused=True)
+    def run_scheduler(stopping):
+        scheduler = BackgroundScheduler()
+        scheduler.add_job(send_report, "cron", minute="*/5")
+        scheduler.start()
+        stopping.wait()
+        scheduler.shutdown()  # waits for running tasks
+
     cluster = cserf.connect()
-    cluster.job("scheduler", start=scheduler.resume, stop=scheduler.pause)
-    pages = cluster.cache("pages", {})
+    cluster.job("scheduler", run_scheduler, sticky=True, stop_timeout=20)
+
+    pages = cluster.cache("pages", TTLCache(maxsize=10_000, ttl=600), share_loads=True)
     pages.get("home", render_home)
     pages.invalidate("home")
+
+BackgroundScheduler is APScheduler's, and TTLCache is from cachetools.
 
 All objects are thread-safe. Problems in the background go to the logger "cserf".
 """
@@ -16,6 +25,8 @@ from ._errors import BusyError, CserfError, TooLargeError, UnavailableError
 from ._job import Job
 from ._messages import Event, Query, Response
 from ._peers import Peer, Peers, owner
+
+__version__ = "0.15.0"
 
 __all__ = [
     "BusyError", "Cache", "Cluster", "CserfError", "Event", "Job", "Peer", "Peers", "Query",

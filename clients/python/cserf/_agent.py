@@ -5,15 +5,16 @@ from __future__ import annotations
 import contextlib
 import json
 import random
-import re
 import socket
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from typing import Any
 from urllib.parse import quote, urlencode
 
+from ._address import parse_address, parse_token
 from ._connection import SILENCE_TIMEOUT_S, Connection
 from ._errors import TooLargeError, UnavailableError
 from ._messages import Record
-from ._threads import lock
+from ._threads import green_library, lock
 
 BODY_SIZE_MAX = 65536  # the agent's limit, beyond which it may disconnect before we read its error
 IDLE_CONNECTIONS_MAX = 2
@@ -40,18 +41,20 @@ def backoff(failures: int) -> float:
     return min(0.025 * 2.0 ** min(failures, 6), 1) * random.uniform(0.5, 1)
 
 
+def _resolve(host: str, port: int) -> Sequence[tuple[Any, ...]]:
+    # Bytes avoid the import of the IDNA codec, which can deadlock with a fork. eventlet's version of
+    # this function needs a str, and has other names for its parameters.
+    name: str | bytes = host if green_library() else host.encode()
+    return socket.getaddrinfo(name or "localhost", port, socket.AF_UNSPEC, socket.SOCK_STREAM)
+
+
 class Agent:
     """The agent's address and token, and a few keep-alive connections to it."""
 
     def __init__(self, address: str, token: str) -> None:
-        parts = re.fullmatch(r"unix:(.+)|\[?([\w.:%-]*)\]?:(\d+)", address)
-        if not parts or int(parts[3] or 0) > 65535:
-            raise ValueError(f"invalid agent address {address!r}: expected HOST:PORT or unix:PATH")
-        if not token.isprintable():
-            raise ValueError("the agent's token contains a control character, such as a newline")
-        self._address = address
-        self._path, self._host, self._port = parts.groups()
-        self._headers = f"Host: localhost\r\nAuthorization: Bearer {token}\r\n"
+        self._endpoint = parse_address(address)
+        self.address = address.strip()
+        self._headers = f"Host: localhost\r\nAuthorization: Bearer {parse_token(token)}\r\n"
         self._idle: list[Connection] = []
 
     def open(self, method: str, target: str, body: bytes = b"", last_event_id: str = "",
@@ -65,7 +68,7 @@ class Agent:
             head += f"Last-Event-ID: {last_event_id}\r\n"
         connection = self._take_idle() or self._connect()
         try:
-            connection.request(f"{head}\r\n".encode() + body, timeout)
+            connection.request(f"{head}\r\n".encode(errors="surrogateescape") + body, timeout)
         except BaseException:
             connection.close()
             raise
@@ -97,14 +100,14 @@ class Agent:
 
     def _connect(self) -> Connection:
         try:
-            if self._path:
-                return Connection(socket.AF_UNIX, self._path)
+            if isinstance(self._endpoint, str):
+                return Connection(socket.AF_UNIX, self._endpoint)
             # "localhost" can have two addresses, of which the agent listens on one.
-            *others, last = socket.getaddrinfo(self._host.encode() or None, self._port, type=socket.SOCK_STREAM)
+            *others, last = _resolve(*self._endpoint)
             for family, *_, address in others:
                 with contextlib.suppress(OSError):
                     return Connection(family, address)
             return Connection(last[0], last[4])
         except OSError as error:
-            raise UnavailableError(f"cannot reach the agent at {self._address}: {error}; "
+            raise UnavailableError(f"cannot reach the agent at {self.address}: {error}; "
                                    "start it, or check SERF_RPC_ADDR", "unreachable") from error

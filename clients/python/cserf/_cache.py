@@ -2,22 +2,38 @@
 
 from __future__ import annotations
 
+import contextlib
 import inspect
-from collections.abc import Awaitable, Callable, MutableMapping
+import math
+import threading
+import time
+from collections.abc import Awaitable, Callable, Iterator, MutableMapping
+from contextvars import ContextVar
 from typing import Any, Generic, TypeVar
 
+from ._agent import Agent
+from ._loads import MISSING, TURNS_MAX, Miss, Ticket, Turn
+from ._messages import Record, payload_of
 from ._outbox import CLEAR, Outbox
-from ._threads import lock, log
+from ._servers import check_process
+from ._standalone import Standalone
+from ._threads import lock, log, running_loop
 from ._watch import Watch
 
+EVENT_PREFIX = "invalidate:"
+JOIN_GRACE_S = 10  # An ordinary start is not worth a warning.
+PAUSE_REASONS = {
+    "isolated": "the agent has lost all other members; start another replica, or prune the members that are gone for good",
+    "not-joined": 'the agent has not joined its cluster; check its seed nodes with "serf status"',
+}
+
 Value = TypeVar("Value")
-_MISSING: Any = object()
+_loading: ContextVar[Miss | None] = ContextVar("cserf load", default=None)  # set while a loader runs
 
 
-def _check_key(key: str) -> None:
+def _key_error(key: object) -> TypeError:
     # The key 42 would arrive in other processes as "42", and invalidate nothing.
-    if not isinstance(key, str):
-        raise TypeError(f"a cache key must be a str, not {key!r}")
+    return TypeError(f"a cache key must be a str, not {key!r}")
 
 
 class Cache(Generic[Value]):
@@ -28,15 +44,19 @@ class Cache(Generic[Value]):
     because a process can die right after a write, and a partition can last.
     """
 
-    def __init__(self, mapping: MutableMapping[str, Value], watch: Watch, outbox: Outbox) -> None:
+    def __init__(self, name: str, mapping: MutableMapping[str, Value], watch: Watch, outbox: Outbox, share_loads: bool) -> None:
+        self._name = name
         self._mapping = mapping
         self._watch = watch
         self._outbox = outbox
-        # A load may store its value only if its ticket is still here. An invalidation removes the
-        # ticket, because the load may have read the data before the write.
-        self._tickets: dict[str, object] = {}
+        self._share_loads = share_loads
+        self._tickets: dict[str, Ticket] = {}
         self._damaged = False
+        self._warned_of_nesting = False
         self._drop(CLEAR)
+
+    def __repr__(self) -> str:
+        return f"<cserf.Cache {self._name!r} {'active' if self.active else 'inactive'}>"
 
     @property
     def active(self) -> bool:
@@ -44,36 +64,50 @@ class Cache(Generic[Value]):
         return self._watch.state == "usable" and not self._damaged
 
     def get(self, key: str, load: Callable[[], Value]) -> Value:
-        """Returns the cached value, or calls load() and caches its result."""
-        value, ticket = self._look_up(key)
-        if value is _MISSING:
-            try:
+        """Returns the cached value, or calls load() and caches its result.
+
+        load() must read only current, committed data, and no other cached entry.
+        """
+        value = self._look_up(key)
+        if value is not MISSING:
+            return value
+        miss = Miss(key)
+        # A load on this thread is a coroutine's or our caller's, and cannot go on while we block.
+        while turn := self._next_turn(miss, lambda turn: turn.thread != threading.get_ident()):
+            turn.wait()
+        if miss.value is MISSING:
+            with self._load(miss):
                 loaded = load()
                 if inspect.iscoroutine(loaded):
                     loaded.close()
                     raise TypeError("an async loader needs `await cache.aget(key, load)`")
-                value = loaded
-            finally:
-                self._finish_load(key, ticket, value)
+                miss.value = loaded
+        value = miss.value
         return value
 
     async def aget(self, key: str, load: Callable[[], Awaitable[Value]]) -> Value:
         """Like get(), for an async loader."""
-        value, ticket = self._look_up(key)
-        if value is _MISSING:
-            try:
+        value = self._look_up(key)
+        if value is not MISSING:
+            return value
+        miss = Miss(key)
+        while turn := self._next_turn(miss, lambda turn: running_loop() is not None):  # Trio has no such loop.
+            await turn.wait_async()
+        if miss.value is MISSING:
+            with self._load(miss):
                 loading = load()
                 if not inspect.isawaitable(loading):
                     raise TypeError("aget() needs an async loader; use `cache.get(key, load)` for a plain one")
-                value = await loading
-            finally:
-                self._finish_load(key, ticket, value)
+                miss.value = await loading
+        value = miss.value
         return value
 
     def invalidate(self, key: str) -> None:
         """Drops a key here at once, and everywhere else in the background. Call it after the
         write has been committed. It never waits for the agent, so async code can call it too."""
-        _check_key(key)
+        if not isinstance(key, str):
+            raise _key_error(key)
+        check_process()
         with lock:
             self._drop(key)
             self._outbox.add(key)
@@ -82,29 +116,77 @@ class Cache(Generic[Value]):
         """Invalidates all keys, in every process."""
         self.invalidate(CLEAR)
 
-    def _look_up(self, key: str) -> tuple[Value, object]:
-        _check_key(key)
+    def _look_up(self, key: str) -> Value:
+        """This is all that a hit costs, so it avoids calls."""
+        if not isinstance(key, str):
+            raise _key_error(key)
+        if _loading.get():
+            self._warn_of_nesting()
         with lock:
-            if not self.active:
-                return _MISSING, None
             try:
                 # Both steps are needed: a defaultdict invents values, and an entry can expire.
-                if key in self._mapping:
-                    return self._mapping[key], None
+                if self._watch.state == "usable" and not self._damaged and key in self._mapping:
+                    return self._mapping[key]
             except KeyError:
                 pass
-            return _MISSING, self._tickets.setdefault(key, object())
+        missing: Value = MISSING
+        return missing
 
-    def _finish_load(self, key: str, ticket: object, value: Value) -> None:
+    def _warn_of_nesting(self) -> None:
+        outer = _loading.get()
+        # A task that a loader has created keeps the variable after the load has ended.
+        if outer and outer.is_loading and not self._warned_of_nesting:
+            self._warned_of_nesting = True
+            log.warning("A loader reads the cache %r. Invalidations arrive in any order, so its result can stay stale until "
+                        "it expires; load from the database, or combine the entries after get() has returned", self._name)
+
+    def _next_turn(self, miss: Miss, can_wait: Callable[[Turn], bool]) -> Turn | None:
+        """Returns another reader's turn to wait for. Otherwise, `miss` has its value, or has to load it."""
+        check_process()
         with lock:
-            if ticket is None or self._tickets.get(key) is not ticket:
+            if miss.ticket:
+                miss.value = miss.ticket.value
+            if miss.value is MISSING:
+                miss.value = self._look_up(miss.key)
+            if miss.value is not MISSING or not self.active:
+                miss.ticket = None
+                return None
+            ticket = miss.ticket = self._tickets.setdefault(miss.key, Ticket())
+            turn, outer = ticket.turn, _loading.get()
+            is_recursive = outer and outer.is_loading and outer.ticket is ticket
+            if turn is None or turn in miss.turns:  # That load has failed, or takes too long.
+                ticket.pass_turn(Turn() if self._share_loads else None)
+            elif len(miss.turns) < TURNS_MAX and can_wait(turn) and not is_recursive:
+                miss.turns.append(turn)
+                return turn
+            ticket.loads += 1
+            return None
+
+    @contextlib.contextmanager
+    def _load(self, miss: Miss) -> Iterator[None]:
+        miss.is_loading = True
+        token = _loading.set(miss)
+        try:
+            yield
+        finally:
+            miss.is_loading = False
+            with contextlib.suppress(ValueError):  # The garbage collector closes an abandoned coroutine in any context.
+                _loading.reset(token)
+            if miss.ticket:
+                self._finish_load(miss.key, miss.ticket, miss.value)
+
+    def _finish_load(self, key: str, ticket: Ticket, value: Value) -> None:
+        with lock:
+            ticket.loads -= 1
+            if ticket.value is MISSING:
+                ticket.value = value
+            ticket.pass_turn(None)
+            if self._tickets.get(key) is not ticket or (value is MISSING and ticket.loads > 0):
                 return
             del self._tickets[key]
-            try:
-                if value is not _MISSING:
+            if value is not MISSING:
+                with contextlib.suppress(ValueError):  # This is how cachetools declines a value that is too large.
                     self._mapping[key] = value
-            except ValueError:
-                pass  # This is how cachetools declines a value that is too large.
 
     def _drop(self, key: str) -> None:
         try:
@@ -113,8 +195,87 @@ class Cache(Generic[Value]):
                 self._mapping.clear()
             else:
                 self._tickets.pop(key, None)
-                self._mapping.pop(key, _MISSING)
+                self._mapping.pop(key, MISSING)
+            if self._damaged:
+                log.warning("Cache %r is no longer bypassed", self._name)
             self._damaged = False
         except Exception:
-            log.exception("Bypassing a cache until its mapping can be cleared")
+            if not self._damaged:
+                log.exception("Bypassing a cache until its mapping can be cleared: %r", self._name)
             self._damaged = True
+
+
+class Caches:
+    """A cluster's caches, which follow the records of its watch. Callers hold the lock."""
+
+    def __init__(self, agent: Agent | Standalone, watch: Watch) -> None:
+        self.by_event: dict[str, Cache[Any]] = {}
+        self._agent = agent
+        self._watch = watch
+
+    def start(self) -> None:
+        """A forked child calls this again. Its parent sends the invalidations that were queued."""
+        self._may_have_lost_events = False
+        self._not_joined_since = math.inf
+        self._reported_state = "usable"
+        for event_name, cache in self.by_event.items():
+            cache._outbox.close()
+            cache._outbox = Outbox(self._agent, event_name)
+            cache._drop(CLEAR)
+
+    def add(self, name: str, mapping: MutableMapping[str, Value], share_loads: bool) -> Cache[Value]:
+        cache = Cache(name, mapping, self._watch, Outbox(self._agent, EVENT_PREFIX + name), share_loads)
+        self.by_event[EVENT_PREFIX + name] = cache
+        self._report()
+        return cache
+
+    def flush(self, deadline: float) -> bool:
+        return all(cache._outbox.flush(deadline) for cache in list(self.by_event.values()))
+
+    def close(self) -> None:
+        for cache in self.by_event.values():
+            cache._outbox.close()
+
+    def handle(self, record: Record) -> None:
+        if record["event"] == "user":
+            if record["name"] in self.by_event:
+                self.by_event[record["name"]]._drop(payload_of(record).decode(errors="replace"))
+        elif record["event"] == "reset":
+            # "missed" and "dropped" concern what this member receives. They can reach all members
+            # at once, so answering them with a broadcast would cause a storm of clears.
+            self._repair(missed=True, lost=record["reason"] not in ("missed", "dropped"))
+        elif state := record.get("member_list"):
+            self._repair(missed=state != "usable", lost=state in ("not-joined", "isolated"))
+            self._not_joined_since = min(self._not_joined_since, time.monotonic()) if state == "not-joined" else math.inf
+        self._report()
+
+    def _repair(self, missed: bool, lost: bool) -> None:
+        """Makes up for invalidations that this process may have missed, or its agent may have lost.
+
+        An agent that restarts or is cut off can lose events that it has accepted, and no other
+        member can know. So a process that has sent any broadcasts a clear once its agent is back.
+        """
+        self._may_have_lost_events |= lost
+        resend = self._may_have_lost_events and self._watch.state == "usable"
+        for cache in self.by_event.values():
+            if missed:
+                cache._drop(CLEAR)
+            if resend and cache._outbox.used:
+                cache._outbox.add(CLEAR)
+        if resend:
+            self._may_have_lost_events = False
+
+    def _report(self) -> None:
+        """Logs when caching stops and resumes. The watch itself logs the loss of the agent."""
+        state = self._watch.state
+        if state == self._reported_state or not self.by_event:
+            return
+        if state == "disconnected" and not self._watch.error:
+            return
+        if state == "not-joined" and time.monotonic() < self._not_joined_since + JOIN_GRACE_S:
+            return
+        self._reported_state = state
+        if state == "usable":
+            log.warning("Caching has resumed")
+        elif state != "disconnected":
+            log.warning("Caching is off, so every read calls its loader: %s", PAUSE_REASONS.get(state, state))

@@ -11,16 +11,16 @@ import time
 import weakref
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping, Sequence
 from functools import partial
-from typing import Any
 
 from ._agent import Agent, backoff, duration, url
-from ._cache import Cache, Value
+from ._cache import EVENT_PREFIX, Cache, Caches, Value
 from ._errors import CserfError
+from ._exit import call_at_exit, is_multiprocessing_child, warn_if_still_alive
 from ._job import Job, checked_run, run_until_stopped, start_and_stop
 from ._listeners import RESET, Listeners
 from ._messages import Event, Query, Record, Response, payload_of, to_bytes
-from ._outbox import CLEAR, Outbox
 from ._peers import Peers
+from ._servers import check_forked_child, check_process, check_uwsgi
 from ._standalone import Standalone
 from ._threads import Callback, lock, log
 from ._watch import STARTUP_TIMEOUT_S, Watch, watch_url
@@ -47,6 +47,8 @@ def connect(address: str | None = None, *, token: str | None = None, standalone:
     _check_flag("standalone", standalone)
     address = address or os.environ.get("SERF_RPC_ADDR") or "127.0.0.1:7373"
     token = token or os.environ.get("SERF_RPC_AUTH") or "none"
+    check_uwsgi(standalone)
+    check_process()
     return Cluster(None if standalone else Agent(address, token))
 
 
@@ -61,11 +63,19 @@ def _checked(name: str) -> str:
     return name
 
 
+def _stop_jobs(jobs: list[Job]) -> None:
+    began = time.monotonic()
+    for job in jobs:
+        job._withdraw()
+    for job in jobs:
+        job._wait_stopped(began)
+
+
 class Cluster:
     """A connection to the cluster, from connect().
 
-    Callbacks run one at a time, and their exceptions are logged. A plain function runs on a
-    background thread, and an async one on the event loop that registered it.
+    Callbacks run one at a time, async ones too, and their exceptions are logged. A plain function
+    runs on a background thread, and an async one on the event loop that registered it.
 
     After a fork, caches, peers and callbacks work in both processes, over separate connections.
     Jobs stay with the parent, and so do callbacks if a plain callback or job has made the fork.
@@ -73,10 +83,10 @@ class Cluster:
 
     def __init__(self, agent: Agent | None) -> None:
         self._agent: Agent | Standalone = agent or Standalone(self._handle)
-        self._watch = Watch(self._agent, watch_url(), self._handle)
+        self._watch = Watch(self._agent, watch_url(), self._handle, "nothing is cached and no events arrive")
         self._subscribers = Listeners(self._update_watch)
         self._responders = Listeners(self._update_watch)  # separate, so that a subscriber can ask()
-        self._caches: dict[str, Cache[Any]] = {}  # by the name of their event
+        self._caches = Caches(self._agent, self._watch)
         self._peers: dict[str, Peers] = {}  # by URL
         self._jobs: weakref.WeakSet[Job] = weakref.WeakSet()  # Its thread keeps an open job alive.
         with lock:
@@ -84,6 +94,11 @@ class Cluster:
             _open_clusters.add(self)
         atexit.register(self.close)
         self._watch.attempted.wait(STARTUP_TIMEOUT_S)
+
+    def __repr__(self) -> str:
+        address = self._agent.address if isinstance(self._agent, Agent) else "standalone"
+        state = self._watch.state if self in _open_clusters else "closed"
+        return f"<cserf.Cluster {self.name!r} at {address} {state}>"
 
     @property
     def name(self) -> str | None:
@@ -97,17 +112,20 @@ class Cluster:
 
     def cache(self, name: str, mapping: MutableMapping[str, Value], *, share_loads: bool = False) -> Cache[Value]:
         """Returns a cache that empties `mapping` and keeps its values there. Leave all access to
-        the cache. The event "invalidate:NAME" drops the key in its payload, or all if it has none."""
-        event_name = f"invalidate:{_checked(name)}"
+        the cache. The event "invalidate:NAME" drops the key in its payload, or all if it has none.
+
+        With `share_loads`, concurrent misses of one key wait for one load, in threads and coroutines
+        alike. If that load fails or takes five seconds, one of them calls its own loader.
+        """
+        event_name = EVENT_PREFIX + _checked(name)
         _check_flag("share_loads", share_loads)
         if not isinstance(mapping, MutableMapping):
             raise TypeError(f"a cache needs a mutable mapping, such as a dict, not {mapping!r}")
         with lock:
-            if event_name in self._caches:
+            if event_name in self._caches.by_event:
                 raise ValueError(f"the cache {name!r} already exists; create it once, and share it")
             self._watch_name(event_name)
-            self._caches[event_name] = Cache(mapping, self._watch, Outbox(self._agent, event_name))
-            return self._caches[event_name]
+            return self._caches.add(name, mapping, share_loads)
 
     def job(self, name: str, run: Callable[[threading.Event], object] | Callable[[], Awaitable[object]] | None = None, *,
             start: Callable[[], object] | None = None, stop: Callable[[], object] | None = None,
@@ -219,25 +237,21 @@ class Cluster:
 
     def flush(self) -> bool:
         """Waits up to five seconds for pending events and invalidations to reach the agent, and
-        returns whether none is left. Call it before os._exit(), as in a multiprocessing worker."""
+        returns whether none is left. Call it before os._exit(), or if the process may be killed."""
         deadline = time.monotonic() + SEND_TIMEOUT_S
         with lock:
             sent = self._send_ended.wait_for(lambda: self._sends == 0, SEND_TIMEOUT_S)
-            return sent and all(cache._outbox.flush(deadline) for cache in list(self._caches.values()))
+            return sent and self._caches.flush(deadline)
 
     def close(self) -> None:
         """Stops the jobs and hands them over, flushes, and disconnects. A normal exit does this too.
         In async code, use aclose()."""
-        began = time.monotonic()
         with lock:
             if self not in _open_clusters:
                 return
             self._closing = True
             jobs = list(self._jobs)
-        for job in jobs:
-            job._withdraw()
-        for job in jobs:
-            job._wait_stopped(began)
+        _stop_jobs(jobs)
         with lock:
             if not self.flush():
                 log.error("Closing with events or invalidations that the agent has not accepted")
@@ -247,8 +261,7 @@ class Cluster:
             self._watch.close()
             for peers in self._peers.values():
                 peers._watch.close()
-            for cache in self._caches.values():
-                cache._outbox.close()
+            self._caches.close()
             self._agent.close_idle()
         atexit.unregister(self.close)
 
@@ -271,7 +284,6 @@ class Cluster:
     def _start(self) -> None:
         """Sets up what belongs to one process. Threads do not survive a fork, so a child repeats it."""
         self._closing = False
-        self._may_have_lost_events = False
         self._sends = 0
         self._send_ended = threading.Condition(lock)
         self._agent.close_idle()
@@ -279,9 +291,7 @@ class Cluster:
         self._responders.start()
         for job in self._jobs:
             job._disown()
-        for event_name, cache in self._caches.items():
-            cache._outbox = Outbox(self._agent, event_name)
-            cache._drop(CLEAR)
+        self._caches.start()
         for peers in self._peers.values():
             peers._watch.start()
         self._watch.start()
@@ -295,7 +305,7 @@ class Cluster:
         self._update_watch(name)
 
     def _update_watch(self, *added: str) -> None:
-        names = {*added, *self._caches, *self._subscribers.names(), *self._responders.names()}
+        names = {*added, *self._caches.by_event, *self._subscribers.names(), *self._responders.names()}
         target = watch_url(names)
         if len(names) > WATCHED_NAMES_MAX or len(target) > WATCH_URL_SIZE_MAX:
             raise ValueError(f"caches, subscriptions and answers are limited to {WATCHED_NAMES_MAX} names "
@@ -328,42 +338,40 @@ class Cluster:
                 log.error("Cannot answer the query %r: %s", record["name"], error)
 
     def _handle(self, record: Record) -> None:
+        self._caches.handle(record)  # first, so that the application's callbacks find the caches up to date
         if record["event"] == "user":
-            event = Event(payload_of(record), record["name"], record["ltime"])
-            if event.name in self._caches:
-                self._caches[event.name]._drop(event.text)
-            self._subscribers.notify(event.name, event)
+            self._subscribers.notify(record["name"], Event(payload_of(record), record["name"], record["ltime"]))
         elif record["event"] == "query":
             self._responders.notify(record["name"], record)
         elif record["event"] == "reset":
-            # "missed" and "dropped" concern what this member receives. They can reach all members
-            # at once, so answering them with a broadcast would cause a storm of clears.
-            self._repair_caches(missed=True, lost=record["reason"] not in ("missed", "dropped"))
             self._subscribers.notify(RESET, record["reason"])
-        elif state := record.get("member_list"):
-            self._repair_caches(missed=state != "usable", lost=state in ("not-joined", "isolated"))
-
-    def _repair_caches(self, missed: bool, lost: bool) -> None:
-        """Makes up for invalidations that this process may have missed, or its agent may have lost.
-
-        An agent that restarts or is cut off can lose events that it has accepted, and no other
-        member can know. So a process that has sent any broadcasts a clear once its agent is back.
-        """
-        self._may_have_lost_events |= lost
-        resend = self._may_have_lost_events and self._watch.state == "usable"
-        for cache in self._caches.values():
-            if missed:
-                cache._drop(CLEAR)
-            if resend and cache._outbox.used:
-                cache._outbox.add(CLEAR)
-        if resend:
-            self._may_have_lost_events = False
 
 
 def _restart_in_child() -> None:
     with lock:
+        has_jobs = any(not job._closed.is_set() for cluster in _open_clusters for job in cluster._jobs)
         for cluster in _open_clusters:
             cluster._start()
+        if any(isinstance(cluster._agent, Agent) for cluster in _open_clusters) or has_jobs:
+            check_forked_child(has_jobs)
+
+
+def _stop_jobs_at_exit() -> None:
+    """Leaves the connections open, because the application's exit handlers can still invalidate."""
+    with lock:
+        clusters = list(_open_clusters)
+        jobs = [job for cluster in clusters for job in cluster._jobs if not job._closed.is_set()]
+    _stop_jobs(jobs)
+    for cluster in clusters:
+        with lock:
+            cluster._jobs.difference_update(jobs)  # close() must not wait for them again.
+        # A child of multiprocessing never calls atexit.
+        if is_multiprocessing_child() and not cluster.flush():
+            log.error("Exiting with events or invalidations that the agent has not accepted")
+    if jobs:
+        warn_if_still_alive("Stopped all jobs because the main thread has ended, although a pool still has work; "
+                            "keep the main thread alive for as long as the jobs should run")
 
 
 os.register_at_fork(after_in_child=_restart_in_child)
+call_at_exit(_stop_jobs_at_exit)

@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import select
 import socket
 import weakref
 
@@ -89,9 +88,13 @@ class Connection:
 
     def has_input(self) -> bool:
         """Whether data or the end of the connection is waiting to be read."""
-        poll = select.poll()
-        poll.register(self._socket, select.POLLIN)
-        return bool(self._input or poll.poll(0))
+        # eventlet removes select.poll, and select.select fails in a process with many open files.
+        try:
+            self._socket.settimeout(0)
+            self._socket.recv(1, socket.MSG_PEEK)
+        except OSError as error:
+            return bool(self._input) or not isinstance(error, BlockingIOError)
+        return True
 
     def interrupt(self) -> None:
         """Ends the connection, and wakes the thread that is reading it."""
@@ -121,6 +124,9 @@ class Connection:
     def _receive(self) -> None:
         try:
             data = self._socket.recv(65536)
+        except socket.timeout as error:
+            waited = self._socket.gettimeout()
+            raise UnavailableError(f"the agent does not respond: timed out after {waited:g} s", "disconnected") from error
         except OSError as error:
             raise UnavailableError(f"the agent does not respond: {error}", "disconnected") from error
         if not data:

@@ -7,6 +7,7 @@ class CserfError(Exception):
     unreachable:   There is no connection to the agent, so nothing was sent.
     disconnected:  The agent hangs or has closed the connection. It may have acted on the request.
     agent-too-old: The agent does not support jobs, or not sticky ones.
+    internal:      The client has met an unexpected exception, which is the error's cause.
     closed:        The application has closed the cluster.
     """
 
@@ -25,3 +26,17 @@ class BusyError(CserfError):
 
 class UnavailableError(CserfError):
     """The agent is down, hangs, or cannot carry out the request at the moment."""
+
+
+def to_cserf_error(error: Exception) -> CserfError:
+    """Lets a background loop treat an unexpected exception as one more failed attempt."""
+    if isinstance(error, CserfError):
+        return error
+    internal = CserfError(f"unexpected {error!r}", "internal")
+    internal.__cause__ = error
+    return internal
+
+
+def traceback_of(error: CserfError) -> BaseException | None:
+    """Returns the `exc_info` for logging an error. Only an unexpected one needs a traceback."""
+    return error.__cause__ if error.code == "internal" else None

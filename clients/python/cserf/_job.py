@@ -12,13 +12,14 @@ import inspect
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 
 from ._agent import Agent, backoff, url
 from ._connection import SILENCE_TIMEOUT_S, Connection
-from ._errors import CserfError
+from ._errors import CserfError, to_cserf_error, traceback_of
 from ._messages import Record
 from ._standalone import Standalone
-from ._threads import Callback, StopSignal, lock, log, spawn
+from ._threads import Callback, OwnLoop, StopSignal, lock, log, spawn
 
 RUNNER_SILENCE_TIMEOUT_S = 3  # Other members count on a runner stopping after this time.
 RETRY_INTERVAL_S = 1
@@ -50,13 +51,18 @@ def run_until_stopped(name: str, run: Callback, stopping: StopSignal) -> None:
 
 
 def start_and_stop(start: Callback, stop: Callback, stop_timeout: float, stopping: StopSignal) -> None:
-    try:
-        start()
-    except BaseException:
-        with contextlib.suppress(Exception):
-            stop()  # Part of the work may have started.
-        raise
-    stopping.wait()
+    with contextlib.closing(OwnLoop()) as loop:
+        try:
+            start(own_loop=loop)
+            loop.wait(stopping)
+        except BaseException:
+            with contextlib.suppress(Exception):
+                stop(own_loop=loop)  # Part of the work may have started.
+            raise
+        _stop_with_retries(partial(stop, own_loop=loop), stop_timeout)
+
+
+def _stop_with_retries(stop: Callable[[], object], stop_timeout: float) -> None:
     deadline = time.monotonic() + stop_timeout
     try:
         stop()
@@ -92,6 +98,13 @@ class Job:
         self._interrupt: Callable[[], None] = lambda: None  # ends the current standby or run
         self._worker: threading.Thread | None = None
         spawn(f"candidate {name}", self._stand, agent)
+
+    def __repr__(self) -> str:
+        if self.running or self._closed.is_set():
+            state = "running" if self.running else "closed"
+        else:
+            state = f"error: {self.error.code}" if self.error else f"standby: {self.reason or 'starting'}"
+        return f"<cserf.Job {self.name!r} {state}>"
 
     def close(self) -> None:
         """Stops the work, hands the job over, and withdraws. Waits for up to `stop_timeout`."""
@@ -132,9 +145,9 @@ class Job:
                 else:
                     self._start(StopSignal(), lambda failure: None).join()
                     self._closed.wait(RETRY_INTERVAL_S)
-            except CserfError as error:
+            except Exception as error:
                 failures = failures + 1 if self.error else 0
-                self._note(error)
+                self._note(to_cserf_error(error))
                 self._closed.wait(backoff(failures))
 
     def _note(self, error: CserfError) -> None:
@@ -143,7 +156,7 @@ class Job:
             needs = "sticky jobs need cserf 0.15.0" if self._sticky else "jobs need cserf 0.14.0"
             error = CserfError(f"{needs} or later; upgrade the agent", "agent-too-old")
         if not self._closed.is_set() and (not self.error or self.error.code != error.code):
-            log.error("Job %r cannot run in this process: %s", self.name, error)
+            log.error("Job %r cannot run in this process: %s", self.name, error, exc_info=traceback_of(error))
             self.error = error
         if error.code == "invalid-parameter":
             self._withdraw()
@@ -151,7 +164,7 @@ class Job:
     def _stand_once(self, agent: Agent) -> None:
         def hand_over(failure: str | None) -> None:
             if failure:
-                with contextlib.suppress(CserfError):
+                with contextlib.suppress(Exception):
                     agent.post(url("job-failure", run_id), failure[:200].encode(errors="replace"))
             connection.interrupt()
 
@@ -219,7 +232,11 @@ class Job:
                 raise CserfError("the job has been closed", "closed")
             self._interrupt = stopping.set
             self.running = True
-            self._worker = spawn(f"job {self.name}", self._run, stopping, hand_over)
+            try:
+                self._worker = spawn(f"job {self.name}", self._run, stopping, hand_over)
+            except RuntimeError:  # The process is at its limit of threads.
+                self.running = False
+                raise
             return self._worker
 
     def _run(self, stopping: StopSignal, hand_over: Callable[[str | None], None]) -> None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import threading
 from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from ._threads import Callback, lock, log, on_client_thread, spawn
+from ._threads import Callback, lock, log, on_client_thread, spawn_soon
 
 QUEUED_CALLS_MAX = 16384
 RESET = object()  # the topic of resets
@@ -29,7 +30,7 @@ class Listeners:
             self._topics.clear()
         self._changed = threading.Condition(lock)
         self._closed = False
-        spawn("callbacks", self._run)
+        spawn_soon("callbacks", self._run, os.getpid())
 
     def close(self) -> None:
         """The caller holds the lock."""
@@ -62,8 +63,8 @@ class Listeners:
                 self._calls.append((callback, argument))
                 self._changed.notify()
 
-    def _run(self) -> None:
-        while True:
+    def _run(self, pid: int) -> None:
+        while os.getpid() == pid:  # A green thread survives a fork, and the child has started its own.
             with lock:
                 self._changed.wait_for(lambda: self._calls or self._closed)
                 if self._closed:

@@ -10,9 +10,9 @@ import threading
 import time
 
 from ._agent import Agent, backoff, url
-from ._errors import CserfError, TooLargeError
+from ._errors import CserfError, TooLargeError, to_cserf_error, traceback_of
 from ._standalone import Standalone
-from ._threads import lock, log, spawn
+from ._threads import lock, log, spawn_soon
 
 CLEAR = ""  # the payload that stands for all keys
 QUEUED_KEYS_MAX = 4096
@@ -33,7 +33,7 @@ class Outbox:
         self._next_clear_at = 0.0
         self._sending = False
         self._closed = False
-        spawn(event_name, self._run)
+        spawn_soon(event_name, self._run)
 
     def add(self, key: str) -> None:
         if self._closed:
@@ -83,11 +83,12 @@ class Outbox:
             try:
                 self._agent.post(self._target, key.encode())
                 failures = 0
-            except (TooLargeError, UnicodeError) as error:
-                self._enqueue(CLEAR, error)
-            except CserfError as error:
-                if failures == 0:
-                    log.warning("Cannot send %r, and will keep trying: %s", self._event_name, error)
+            except (TooLargeError, UnicodeError) as raised:
+                self._enqueue(CLEAR, raised)
+            except Exception as raised:
+                error = to_cserf_error(raised)
+                if failures == 0 and not self._closed:
+                    log.warning("Cannot send %r, and will keep trying: %s", self._event_name, error, exc_info=traceback_of(error))
                 self._enqueue(key)
                 time.sleep(backoff(failures))
                 failures += 1

@@ -43,8 +43,11 @@ class Peers:
         self._by_name: dict[str, Peer] = {}
         self._listeners = listeners
         self._reported_state = "disconnected"
-        self._watch = Watch(agent, target, self._handle)
+        self._watch = Watch(agent, target, self._handle, "a list of peers is empty")
         self._watch.start()
+
+    def __repr__(self) -> str:
+        return f"<cserf.Peers {self.state}, {len(self.available)} of {len(self.all)} available>"
 
     @property
     def state(self) -> str:

@@ -2,16 +2,31 @@
 
 from __future__ import annotations
 
+import _thread
 import asyncio
+import contextlib
 import inspect
 import logging
 import os
+import sys
 import threading
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future, wait
 from typing import Any
 
-log = logging.getLogger("cserf")
+
+class _SafeLog(logging.LoggerAdapter):  # type: ignore[type-arg]
+    """The logger "cserf". A handler or filter that raises must not end the loop that has logged."""
+
+    def log(self, level: int, msg: object, *args: object, **options: Any) -> None:
+        try:
+            self.logger.log(level, msg, *args, stacklevel=2, **options)
+        except Exception:
+            with contextlib.suppress(Exception):
+                print(str(msg) % args, file=sys.stderr)
+
+
+log = _SafeLog(logging.getLogger("cserf"), {})
 
 # Guards all shared state, and is never held during I/O, a load or a callback. There is only one
 # lock so that a fork can take it: a child then never finds a half-updated cache, or a lock that
@@ -24,6 +39,31 @@ def spawn(name: str, target: Callable[..., None], *args: object) -> threading.Th
     thread = threading.Thread(name=f"cserf {name}", target=target, args=args, daemon=True)
     thread.start()
     return thread
+
+
+def spawn_soon(name: str, target: Callable[..., None], *args: object) -> None:
+    """Like spawn(), but never switches to another green thread, as Thread.start() does. In the child
+    of a fork, that would run the parent's requests, even if the child is about to call exec."""
+    if green_library():
+        _thread.start_new_thread(spawn, (name, target, *args))
+    else:
+        spawn(name, target, *args)
+
+
+def green_library() -> str | None:
+    """Returns "gevent" or "eventlet" if that library has replaced threads with its green threads."""
+    if "threading" in getattr(sys.modules.get("gevent.monkey"), "saved", ()):
+        return "gevent"
+    if "thread" in getattr(sys.modules.get("eventlet.patcher"), "already_patched", ()):
+        return "eventlet"
+    return None
+
+
+def running_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
 
 
 def on_client_thread() -> bool:
@@ -42,11 +82,43 @@ class StopSignal(threading.Event):
         self.future.cancel()
 
 
+class OwnLoop:
+    """An event loop on the calling thread that outlasts one coroutine, so that the tasks of an
+    async start() run until stop(). It is created when it is first needed."""
+
+    def __init__(self) -> None:
+        self._loop: asyncio.AbstractEventLoop | None = None
+
+    def run(self, coroutine: Coroutine[Any, Any, object]) -> object:
+        if not self._loop:
+            self._loop = asyncio.new_event_loop()
+            asyncio.set_event_loop(self._loop)
+        return self._loop.run_until_complete(coroutine)
+
+    def wait(self, stopping: StopSignal) -> None:
+        if self._loop:
+            self.run(asyncio.wait([asyncio.wrap_future(stopping.future, loop=self._loop)]))
+        stopping.wait()
+
+    def close(self) -> None:
+        """Cancels the remaining tasks and waits for them, as asyncio.run() does."""
+        if not self._loop:
+            return
+        with contextlib.closing(self._loop) as loop:
+            if tasks := asyncio.all_tasks(loop):
+                for task in tasks:
+                    task.cancel()
+                self.run(asyncio.wait(tasks))
+            self.run(loop.shutdown_asyncgens())
+            self.run(loop.shutdown_default_executor())
+
+
 class Callback:
     """A function of the application, for a background thread to call and wait for.
 
     A coroutine runs on the event loop that registered the function, because the application's
-    connection pools are bound to that loop. Without such a loop, it gets a temporary one.
+    connection pools are bound to that loop. Without such a loop, it runs on the caller's
+    `own_loop`, or else on one that ends with the call.
     """
 
     def __init__(self, function: Callable[..., object]) -> None:
@@ -54,18 +126,16 @@ class Callback:
             raise TypeError(f"expected a function, not {function!r}")
         self.function = function
         self._pid = os.getpid()
-        try:
-            self._loop: asyncio.AbstractEventLoop | None = asyncio.get_running_loop()
-        except RuntimeError:
-            self._loop = None
+        self._loop = running_loop()
+        self._warned_of_tasks = False
 
-    def __call__(self, *args: object, stopping: StopSignal | None = None) -> Any:
+    def __call__(self, *args: object, stopping: StopSignal | None = None, own_loop: OwnLoop | None = None) -> Any:
         result = self.function(*args)
         if not inspect.isawaitable(result):
             return result
         coroutine = _await_until(result, stopping or StopSignal())
         if self._loop is None or self._loop.is_closed() or self._pid != os.getpid():
-            return asyncio.run(coroutine)
+            return own_loop.run(coroutine) if own_loop else asyncio.run(self._alone(coroutine, stopping))
         future = asyncio.run_coroutine_threadsafe(coroutine, self._loop)
         while not future.done():
             wait([future], timeout=1)
@@ -74,6 +144,15 @@ class Callback:
         if future.cancelled():
             raise asyncio.CancelledError
         return future.result()
+
+    async def _alone(self, coroutine: Awaitable[object], stopping: StopSignal | None) -> object:
+        result = await coroutine
+        leaves_tasks = any(task is not asyncio.current_task() for task in asyncio.all_tasks())
+        if leaves_tasks and not self._warned_of_tasks and not (stopping and stopping.is_set()):
+            self._warned_of_tasks = True
+            log.warning("Canceling the tasks that %r has left running, because it was registered without an event loop; "
+                        "await them, or register it from a coroutine", self.function)
+        return result
 
 
 async def _await_until(awaitable: Awaitable[object], stopping: StopSignal) -> object:

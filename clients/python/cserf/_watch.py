@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import contextlib
 import math
+import os
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
 
 from ._agent import Agent, backoff, url
 from ._connection import SILENCE_TIMEOUT_S, Connection
-from ._errors import CserfError
+from ._errors import CserfError, to_cserf_error, traceback_of
 from ._messages import Record
+from ._servers import check_process
 from ._standalone import MEMBERS, Standalone
-from ._threads import lock, log, spawn
+from ._threads import lock, log, spawn_soon
 
 STARTUP_TIMEOUT_S = 2
 
@@ -25,9 +27,11 @@ def watch_url(names: Collection[str] = (), service: str | None = None, tags: Map
 
 class Watch:
     """Passes each record to `handle`, with the lock held. Losing the agent is reported like any
-    other change of the member list, whose state is then "disconnected". Callers hold the lock too."""
+    other change of the member list, whose state is then "disconnected". A heartbeat becomes a
+    record too. `loss` tells the log what is missing without the agent. Callers hold the lock."""
 
-    def __init__(self, agent: Agent | Standalone, target: str, handle: Callable[[Record], None]) -> None:
+    def __init__(self, agent: Agent | Standalone, target: str, handle: Callable[[Record], None], loss: str) -> None:
+        self._loss = loss
         self.member_name: str | None = None
         self._agent = agent
         self._target = target
@@ -45,7 +49,7 @@ class Watch:
         if isinstance(self._agent, Standalone):
             self._deliver(MEMBERS)
         else:
-            spawn("watch", self._run, self._agent)
+            spawn_soon("watch", self._run, self._agent, os.getpid())
 
     @property
     def state(self) -> str:
@@ -64,24 +68,31 @@ class Watch:
         self.retarget("")
         self._deliver({"event": "member-list", "member_list": "disconnected"})
 
-    def _run(self, agent: Agent) -> None:
+    def _run(self, agent: Agent, pid: int) -> None:
         failures = 0
-        while not self._closed:
+        while not self._closed and os.getpid() == pid:  # A green thread survives a fork, and the child has started its own.
             try:
-                self._follow(agent, self._target)
-            except CserfError as error:
+                self._follow(agent, self._target, pid)
+            except Exception as error:
                 failures = failures + 1 if self.error else 0
-                if not self._closed and (not self.error or self.error.code != error.code):
-                    log.warning("Cannot watch the cluster, and will keep trying: %s", error)
-                with lock:
-                    self.error = error
-                    self._deliver({"event": "member-list", "member_list": "disconnected"})
+                if os.getpid() == pid:
+                    self._note(to_cserf_error(error))
                 time.sleep(backoff(failures))
 
-    def _follow(self, agent: Agent, target: str) -> None:
+    def _note(self, error: CserfError) -> None:
+        if not self._closed and (not self.error or self.error.code != error.code):
+            log.warning("Cannot watch the cluster, and will keep trying: %s. Until then, %s", error, self._loss,
+                        exc_info=traceback_of(error))
+        with lock:
+            self.error = error
+            self._deliver({"event": "member-list", "member_list": "disconnected"})
+
+    def _follow(self, agent: Agent, target: str, pid: int) -> None:
         """Reads one connection. Returns if retarget() has replaced it, and raises if it fails."""
         with contextlib.closing(agent.open("GET", target, last_event_id=self._last_event_id)) as connection:
             with lock:
+                if os.getpid() != pid:
+                    return
                 self._connection = connection if target == self._target else None
             try:
                 while connection is self._connection:
@@ -93,14 +104,19 @@ class Watch:
 
     def _read(self, connection: Connection) -> None:
         records = connection.read_records(SILENCE_TIMEOUT_S)
+        check_process()
         with lock:
             # A replaced connection must not advance the position past events that it filters out.
             if connection is self._connection:
                 self.error = None
                 self._last_event_id = connection.last_event_id or self._last_event_id
                 self._silent_at = time.monotonic() + SILENCE_TIMEOUT_S
-                for record in records:
-                    self._deliver(record)
+                try:
+                    for record in records or [{"event": "heartbeat"}]:
+                        self._deliver(record)
+                except Exception:
+                    self._deliver({"event": "reset", "reason": "missed"})  # The position is already past these records.
+                    raise
 
     def _deliver(self, record: Record) -> None:
         self.member_name = record.get("self", self.member_name)
