@@ -1,5 +1,6 @@
 """The rows about the client libraries: how long an invalidation takes from one process to the cache of another. The
-baseline is publish and subscribe through one Redis server, with the same language's usual client."""
+baseline is publish and subscribe through one Redis server, with the same language's usual client. Also what a cache
+hit costs, against the usual library for a local cache."""
 
 import contextlib
 import select
@@ -20,6 +21,7 @@ PAUSE_SECONDS = 0.01  # between two invalidations
 WARM_UP = 100  # invalidations that are not counted
 REDIS_HOST, REDIS_PORT = "127.0.0.1", 6379
 REPLICAS = {"Python": [sys.executable, "bench/cache_replica.py"], "Node.js": ["node", "bench/cache_replica.cjs"]}
+HITS = {"Python": [sys.executable, "bench/cache_hits.py"], "Node.js": ["node", "bench/cache_hits.cjs"]}
 
 
 def start(stack: contextlib.ExitStack, *command: str) -> subprocess.Popen[bytes]:
@@ -59,6 +61,22 @@ def invalidation_row(bench: Any, language: str) -> Row:
     ours, theirs = (list(column) for column in zip(*times[WARM_UP:]))
     return Row(f"invalidation in {language}, median (against Redis)", statistics.median(ours), statistics.median(theirs), "ms",
                ratio=3, target="3", note=f"p99 {percentile_99(ours):.2f} ms; with Redis, {percentile_99(theirs):.2f} ms")
+
+
+def hit_row(bench: Any, language: str, baseline: str, ratio: int) -> Row:
+    with quiet_agents(bench, MEMBERS) as members:
+        output = subprocess.run([*HITS[language], members[0].rpc_address], stdout=subprocess.PIPE, text=True, check=True,
+                                cwd=REPOSITORY, env=environment(PYTHONPATH="clients/python")).stdout
+    rounds = [map(float, line.split()) for line in output.splitlines()[1:]]  # The first one fills the caches.
+    ours, theirs = (statistics.median(column) for column in zip(*rounds))
+    return Row(f"cache hit in {language} (against {baseline})", ours, theirs, "ns", ratio=ratio, target=str(ratio))
+
+
+def cache_hit_rows(bench: Any) -> Iterator[Row]:
+    yield hit_row(bench, "Python", "cachetools.cached", ratio=1)
+    if not (REPOSITORY / "build/node/node_modules").exists():
+        raise Skipped("lru-cache is missing; run: tools/install-node-packages")
+    yield hit_row(bench, "Node.js", "lru-cache's fetch", ratio=2)
 
 
 def client_rows(bench: Any) -> Iterator[Row]:

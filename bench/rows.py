@@ -619,6 +619,7 @@ SCENARIOS = {
     "jobs": job_rows.job_rows,
     "latency": latency_rows.latency_rows,
     "clients": client_rows.client_rows,
+    "cache-hits": client_rows.cache_hit_rows,
     "health": health_rows.health_rows,
     "sites": site_rows.site_rows,
     "render": render_rows.render_rows,

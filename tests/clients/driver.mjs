@@ -54,6 +54,10 @@ const commands = {
   subscribe(name) {
     cancels[name] = cluster.subscribe(name, (event) => note(name, event.payload.toString("latin1")));
   },
+  invalidate_tags_on(name) {
+    const tags = cluster.cache("tags", new Map());
+    cluster.subscribe(name, (event) => tags.invalidate(event.text));
+  },
   cancel: (name) => cancels[name](),
   async add_broken_callbacks(name) {
     cluster.subscribe(name, fail);

@@ -74,6 +74,10 @@ class Commands:
     def subscribe(name):
         cancels[name] = cluster.subscribe(name, lambda event: note(name, event.payload.decode("latin1")))
 
+    def invalidate_tags_on(name):
+        tags = cluster.cache("tags", {})
+        cluster.subscribe(name, lambda event: tags.invalidate(event.text))
+
     def cancel(name):
         cancels[name]()
 

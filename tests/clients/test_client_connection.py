@@ -1,9 +1,12 @@
 """Finding the agent, and living without one."""
 
+import json
+import subprocess
+
 import pytest
 
 from agents import OURS, TIMEOUT_S, next_host
-from client_apps import ClientError
+from client_apps import ClientError, client_environment, run_script
 from previous import COMMIT, previous_release
 
 RELEASE_0_13, RELEASE_0_14 = "de4d365", "c56f87c"
@@ -38,6 +41,58 @@ def test_the_environment_names_the_agent_and_proxies_are_ignored(apps, language,
     app = apps.start(language, agent, SERF_RPC_ADDR=address, SERF_RPC_AUTH=token, http_proxy=proxy, HTTP_PROXY=proxy,
                      NODE_USE_ENV_PROXY="1")
     assert_everything_but_jobs_works(apps, app, "web-1")
+
+
+def test_the_options_of_connect_override_the_environment(apps, language, cluster):
+    agent = cluster.agent(OURS, "web-1", config={"rpc_auth": "secret"})
+    app = apps.start(language, agent, options={"address": agent.rpc_address, "token": "secret"},
+                     SERF_RPC_ADDR=f"{next_host()}:7373", SERF_RPC_AUTH="wrong")
+    app.wait_status(name="web-1")
+
+
+TOKEN = "pa$$\tw\xa0örd\u200b€"
+SPELLINGS = {
+    "127.0.0.1:7373": ["127.0.0.1:7373\n", " 127.0.0.1:7373\r\n", '"127.0.0.1:7373"', "' 127.0.0.1:7373 '\n", "127.0.0.1:+7373",
+                       "127.0.0.1:07373", ":7373", "0.0.0.0:7373", "[127.0.0.1]:7373", "LocalHost:7373", "localhost.:7373"],
+    "127.0.0.1:80": ["127.0.0.1:http", "localhost:WWW"],
+    "[::1]:7373": ["[::1]", "::1", "0:0:0:0:0:0:0:1", "[::1]:7373\n"],
+    "unix:DIRECTORY/a b:1": ["unix:DIRECTORY/a b:1\n", "'unix:DIRECTORY/a b:1'"],
+}
+
+
+@pytest.mark.parametrize("listener", SPELLINGS)
+def test_the_clients_accept_the_addresses_and_tokens_that_serf_accepts(cluster, tmp_path, listener):
+    listener, *addresses = (text.replace("DIRECTORY", str(tmp_path)) for text in (listener, *SPELLINGS[listener]))
+    agent = cluster.agent(OURS, "web-1", f"-rpc-addr={listener}", config={"rpc_auth": TOKEN})
+    tokens = [f"{TOKEN}\n", f"\ufeff{TOKEN}\r\n", f" {TOKEN}\xa0\v\f", f'"{TOKEN}\n"\n', f"\"'{TOKEN}'\""]
+    cases = [(address, TOKEN) for address in addresses] + [(listener, token) for token in tokens]
+    for address, token in cases:
+        done = subprocess.run([OURS.path, "members"], env=client_environment(None, SERF_RPC_ADDR=address, SERF_RPC_AUTH=token),
+                              capture_output=True, check=False)
+        assert done.returncode == 0, (address, token, done.stdout)
+    scripts = {"python": """
+        import cserf
+        for address, token in CASES:
+            with cserf.connect(address, token=token) as cluster:
+                cluster.send("news")
+    """, "node": """
+        (async () => {
+          for (const [address, token] of CASES) {
+            const cluster = await require("cserf").connect({ address, token });
+            await cluster.send("news");
+            await cluster.close();
+          }
+        })();
+    """}
+    for language, script in scripts.items():
+        assert run_script(language, agent, script.replace("CASES", json.dumps(cases))) == ([], "")
+
+
+@pytest.mark.parametrize("variable, value, error", [
+    ("SERF_RPC_ADDR", "127.0.0.1", "expected HOST:PORT"), ("SERF_RPC_ADDR", "127.0.0.1:65536", "expected HOST:PORT"),
+    ("SERF_RPC_AUTH", "two\nlines", "a token of one line")])
+def test_a_value_that_cannot_work_is_refused_at_once(apps, language, variable, value, error):
+    apps.start(language, None, ready=False, **{variable: value}).wait_log(error)
 
 
 def test_a_wrong_token_and_a_malformed_address_are_explained(apps, language, cluster):

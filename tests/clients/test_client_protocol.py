@@ -28,6 +28,8 @@ class Request(BaseHTTPRequestHandler):
         self.beating = self.route in ("watch", "job")
         if self.beating:
             self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+        if self.route == "watch" and "service" in self.parameters():
+            self.server.filters.append(self.parameters())
         if self.route == "watch":
             self.send(MEMBERS)
         if "none" not in self.path:  # The watch from before the driver's cache is about to be replaced.
@@ -66,7 +68,8 @@ class ScriptedAgent(ThreadingHTTPServer):
     def __init__(self):
         super().__init__((next_host(), 7373), Request)
         self.rpc_address = "%s:%d" % self.server_address
-        self.requests = {route: queue.Queue() for route in ("watch", "job", "job-failure", "event")}
+        self.filters = []  # of the lists of peers
+        self.requests = {route: queue.Queue() for route in ("watch", "job", "job-failure", "event", "query")}
 
     def server_bind(self):
         self.socket.bind(self.server_address)  # without the base class's reverse lookup
@@ -228,3 +231,62 @@ def test_a_job_without_a_runner_warns_once_for_each_reason_and_episode(apps, app
     job.send(START)
     apps.wait_runner()
     assert app("reason", "scheduler") is None
+
+
+def test_every_option_of_a_query_and_of_a_list_of_peers_reaches_the_agent(app, agent):
+    agent.next("watch")
+    app.begin("ask", "size", "all", {"service": "web", "tags": {"zone": "a"}, "nodes": ["web-1", "web-2"], "timeout": 7})
+    query = agent.next("query")
+    assert query.parameters() == {"service": ["web"], "tag": ["zone=a"], "node": ["web-1", "web-2"], "timeout": ["7000ms"]}
+    assert query.respond() == "all"
+    app.finish()
+    app("peers", {"service": "web", "tags": {"zone": "a"}})
+    assert agent.filters == [{"event": ["cserf:none"], "service": ["web"], "tag": ["zone=a"]}]
+
+
+def test_a_runner_stops_after_three_seconds_of_silence(apps, app, agent):
+    """A watcher and a standby wait five, but the other members count on the three."""
+    app.job()
+    job = agent.next("job")
+    job.send(START)
+    apps.wait_runner()
+    job.beating = False
+    app.wait_log("Stopping job")
+    assert {"python": "timed out after 3 s", "node": "for 3000 ms"}[app.language] in app.log()
+
+
+def test_each_pause_of_the_caches_is_logged_once_but_an_ordinary_join_is_not(app, agent):
+    def lines_after(*states):
+        before = len(app.log().splitlines())
+        watch.send(*({"event": "member-list", "member_list": state} for state in states), {"event": "reset", "reason": "missed"})
+        resets.append("missed")
+        app.wait("notes", "reset", until=lambda notes: notes == resets)
+        return [line.removeprefix("cserf: ") for line in app.log().splitlines()[before:]]
+
+    watch, resets = agent.next("watch"), []
+    assert lines_after("not-joined", "usable") == []
+    stopped, resumed = lines_after("isolated", "isolated", "usable", "usable")
+    assert "Caching is off" in stopped and "lost all other members" in stopped and resumed == "Caching has resumed"
+    assert lines_after("not-joined") == []
+    app.wait_log("has not joined")
+    assert lines_after("not-joined", "usable") == [resumed]
+    watch.hang_up()
+    wait_until(lambda: app.log().count(resumed) == 3, "caching resumes")
+    assert "nothing is cached" in app.log().splitlines()[-2]
+
+
+def test_a_record_that_the_client_cannot_handle_ends_no_loop(apps, app, agent):
+    watch = agent.next("watch")
+    app.job()
+    apps.warm("home")
+    agent.next("job").send(None)
+    watch.send(None)
+    agent.next("job").send(START)
+    apps.wait_runner()
+    app.wait_note("reset", "missed")
+    app.wait_status(active=True, cached=[])
+    app("invalidate", ["home"])
+    garbled = agent.next("event")
+    garbled.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n{")
+    garbled.done.set()
+    assert agent.next("event").respond() == "home"

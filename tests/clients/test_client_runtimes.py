@@ -1,5 +1,7 @@
 """What only one language has: forks and asyncio in Python, and the event loop in Node.js."""
 
+import pytest
+
 from client_apps import run_script
 
 
@@ -361,3 +363,86 @@ def test_python_does_not_flush_a_query_that_awaits_its_answers():
         asked.wait()
         assert cluster.flush()
     """)
+
+
+@pytest.mark.parametrize("stop", ["stop", "lambda: tasks[0].cancel()"])
+def test_the_tasks_of_an_async_start_run_until_stop_even_without_a_loop(stop):
+    assert run_script("python", None, f"""
+        import asyncio, threading, cserf
+
+        async def consume():
+            try:
+                while True:
+                    await asyncio.sleep(0.01)
+                    ticks.release()
+            finally:
+                print("stopped")
+
+        async def start():
+            tasks.append(asyncio.create_task(consume()))
+
+        async def stop():
+            tasks[0].cancel()
+            await asyncio.wait(tasks)
+
+        tasks, ticks = [], threading.Semaphore(0)
+        job = cserf.connect(standalone=True).job("consumer", start=start, stop={stop}, stop_timeout=60)
+        for _ in range(3):
+            ticks.acquire()
+        job.close()
+        print("closed")
+    """) == (["stopped", "closed"], "")
+
+
+def test_a_callback_without_a_loop_is_told_once_that_its_tasks_are_canceled():
+    _, log = run_script("python", None, """
+        import asyncio, cserf
+
+        async def answer(query):
+            if query.text:
+                asyncio.create_task(asyncio.sleep(60))
+            return "done"
+
+        cluster = cserf.connect(standalone=True)
+        cluster.answer("work", answer)
+        for payload in "", "in the background", "again":
+            cluster.ask("work", payload, timeout=60)
+    """)
+    assert ["register it from a coroutine" in line for line in log.splitlines()] == [True]
+
+
+def test_a_logger_that_raises_ends_no_loop(language, agent):
+    output, log = run_script(language, agent, {"python": """
+        import logging, queue, cserf
+
+        logging.getLogger("cserf").addFilter(lambda record: 1 / 0)
+        cluster, events = cserf.connect(), queue.Queue()
+        cluster.subscribe("invalidate:pages", lambda event: 1 / 0)
+        cluster.subscribe("invalidate:pages", events.put)
+        cluster.cache("pages", {}).invalidate("too long" * 100)
+        print(events.get().name)
+    """, "node": """
+        const fail = () => { throw new Error("broken"); };
+        require("cserf").connect({ logger: { warn: fail, error: async () => fail() } }).then((cluster) => {
+          cluster.subscribe("invalidate:pages", fail);
+          cluster.subscribe("invalidate:pages", (event) => cluster.close().then(() => console.log(event.name)));
+          cluster.cache("pages", new Map()).invalidate("too long".repeat(100));
+        });
+    """}[language])
+    assert output == ["invalidate:pages"] and "for the whole cache" in log and "has failed" in log
+
+
+def test_a_miss_calls_the_loader_even_if_the_mapping_would_invent_a_value():
+    output, _ = run_script("python", None, """
+        import collections, cachetools, cserf
+
+        class Inventing(cachetools.LRUCache):
+            def __missing__(self, key):
+                return "invented"
+
+        cluster = cserf.connect(standalone=True)
+        for number, mapping in enumerate([collections.defaultdict(str), Inventing(9), cachetools.TTLCache(9, 600)]):
+            pages = cluster.cache(str(number), mapping)
+            print(pages.get("home", lambda: "loaded"), pages.get("home", None))
+    """)
+    assert output == ["loaded loaded"] * 3

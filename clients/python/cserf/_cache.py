@@ -47,6 +47,9 @@ class Cache(Generic[Value]):
     def __init__(self, name: str, mapping: MutableMapping[str, Value], watch: Watch, outbox: Outbox, share_loads: bool) -> None:
         self._name = name
         self._mapping = mapping
+        # A defaultdict invents values, so a lookup has to test for the key first. The classes of
+        # cachetools invent none, and that test would be a quarter of a hit's cost.
+        self._never_invents = type(mapping).__module__ == "cachetools"
         self._watch = watch
         self._outbox = outbox
         self._share_loads = share_loads
@@ -124,11 +127,10 @@ class Cache(Generic[Value]):
             self._warn_of_nesting()
         with lock:
             try:
-                # Both steps are needed: a defaultdict invents values, and an entry can expire.
-                if self._watch.state == "usable" and not self._damaged and key in self._mapping:
+                if self._watch.state == "usable" and not self._damaged and (self._never_invents or key in self._mapping):
                     return self._mapping[key]
             except KeyError:
-                pass
+                pass  # An entry can also expire after the test.
         missing: Value = MISSING
         return missing
 

@@ -6,7 +6,7 @@
 
 /* Each rollout's ID is also its rank. That of a catch-up is even. */
 enum { DEPLOY = 11, CATCH_UP = 12, LATER_DEPLOY = 13 };
-enum { AGENT = 7, STAMP = 5, OTHER_QUERY = 999 };
+enum { AGENT = 7, STAMP = 5, OTHER_QUERY = 999, UNIX_MS = 1000 };
 
 /* Its address is also the handle of its scripts. */
 static struct site {
@@ -42,6 +42,18 @@ static void local_member(void *context, struct member_view *member)
     (void)context;
     *member = (struct member_view){
         .name = span_text("a"), .status = STATUS_ALIVE, .meta = buffer_span(&meta)};
+}
+
+static bool next_member(void *context, uint32_t *position, struct member_view *member)
+{
+    local_member(context, member);
+    return (*position)++ == 0;
+}
+
+static uint64_t unix_ms(void *context)
+{
+    (void)context;
+    return UNIX_MS;
 }
 
 static struct deployed_release get_release(void *context, struct span service)
@@ -91,6 +103,8 @@ static int set_up(void **state)
 {
     static const struct participant_facts facts = {.identify = identify,
                                                    .local_member = local_member,
+                                                   .next_member = next_member,
+                                                   .unix_ms = unix_ms,
                                                    .release = get_release,
                                                    .is_strict = is_strict,
                                                    .is_drained_by_turn = is_drained_by_turn,
@@ -229,6 +243,18 @@ TEST_F(only_its_own_scripts_finish_a_deploy, set_up, tear_down)
     assert_int_equal(web.release.installed.stamp, STAMP);
 }
 
+TEST_F(a_deploy_without_a_stamp_outranks_the_previous_one_despite_a_slow_clock, set_up, tear_down)
+{
+    const struct turn_request request = {
+        .rollout = DEPLOY, .agent = AGENT, .owner = poll_site(&web, DEPLOY).owner, .deploy = true};
+    web.release.installed.stamp = UNIX_MS + 500;
+    send_request(&web, "deploy-web", request);
+    reach_scripts(&web);
+    save(&web);
+    end_scripts(&web, 0);
+    assert_int_equal(web.release.installed.stamp, UNIX_MS + 501);
+}
+
 TEST_F(scripts_start_once_the_erased_version_is_saved, set_up, tear_down)
 {
     start(&web, DEPLOY);
@@ -323,6 +349,16 @@ TEST_F(a_turn_behind_a_catch_up_starts_with_the_next_poll_once_it_is_due, set_up
     assert_null(web.saving);
     assert_false(poll_site(&web, DEPLOY).queued);
     assert_non_null(web.saving);
+}
+
+TEST_F(the_poll_of_an_outranked_deploy_does_not_start_its_queued_turn, set_up, tear_down)
+{
+    start(&web, DEPLOY);
+    poll_site(&web, DEPLOY);
+    reach_scripts(&web);
+    poll_site(&web, LATER_DEPLOY);
+    assert_true(poll_site(&web, DEPLOY).queued);
+    assert_null(web.saving);
 }
 
 TEST_F(a_queued_catch_up_gives_way_to_a_deploy, set_up, tear_down)

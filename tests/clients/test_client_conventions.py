@@ -1,0 +1,121 @@
+"""What each language's tools expect of a library: types, representations, disposal, causes and fake timers."""
+
+import json
+import shutil
+import subprocess
+
+from agents import REPOSITORY, next_host
+from client_apps import HERE, run_script
+from node_packages import NODE_MODULES, link_node_packages
+
+
+def test_python_has_a_version_and_useful_representations_without_the_token(agent):
+    output, _ = run_script("python", agent, """
+        import time, cserf
+
+        cluster = cserf.connect(token="secret")
+        job = cluster.job("report", lambda stopping: stopping.wait(), service="missing")
+        while not job.reason:
+            time.sleep(0.01)
+        print(cserf.__version__, cluster, cluster.cache("pages", {}), job, cluster.peers(), sep="\\n")
+    """)
+    assert output == [json.loads((REPOSITORY / "clients/node/package.json").read_text("utf-8"))["version"],
+                      f"<cserf.Cluster 'web-1' at {agent.rpc_address} usable>", "<cserf.Cache 'pages' active>",
+                      "<cserf.Job 'report' standby: unselected>", "<cserf.Peers usable, 1 of 1 available>"]
+
+
+def test_a_strict_typescript_application_compiles_and_disposes_of_its_cluster(tmp_path):
+    link_node_packages(tmp_path, "lru-cache", "@types/node")
+    shutil.copy(HERE / "typed_usage.mts", tmp_path)
+    # lru-cache 10's own declarations fail the library check. The linters check ours.
+    options = "--strict --skipLibCheck --module nodenext --target es2022 --lib es2022,esnext.disposable --types node"
+    for command in [NODE_MODULES / ".bin/tsc", *options.split(), "typed_usage.mts"], ["node", "typed_usage.mjs"]:
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_disposing_of_a_job_or_a_cluster_closes_it():
+    output, _ = run_script("node", None, """
+        const dispose = Symbol.asyncDispose ?? Symbol.for("nodejs.asyncDispose");
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          const job = cluster.job("report", { start() {}, stop: () => console.log("stopped") });
+          while (!job.running) await new Promise(setImmediate);
+          await job[dispose]();
+          console.log(cluster.connected);
+          await cluster[dispose]();
+          console.log(cluster.connected);
+        });
+    """)
+    assert output == ["stopped", "true", "false"]
+
+
+def test_a_node_error_has_its_cause(private_network):
+    output, _ = run_script("node", None, """
+        require("cserf").connect({ address: "HOST:7373" }).then(async (cluster) => {
+          const job = cluster.job("report", () => {});
+          while (!job.error) await new Promise(setImmediate);
+          console.log(job.error.code, job.error.cause.code);
+          await cluster.close();
+        });
+    """.replace("HOST", next_host()))
+    assert output == ["unreachable ECONNREFUSED"]
+
+
+def test_standalone_mode_works_while_fake_timers_hold_everything_back():
+    """These are the functions that Jest replaces. It leaves those that Node.js uses internally."""
+    output, _ = run_script("node", None, """
+        const seen = [];
+        const { nextTick } = process;
+        for (const name of ["setTimeout", "setImmediate", "setInterval", "queueMicrotask"]) globalThis[name] = () => {};
+        process.nextTick = () => {};
+        performance.now = () => 0;
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          const pages = cluster.cache("pages", new Map(), { shareLoads: true });
+          seen.push(...await Promise.all(["first", "second"].map((page) => pages.get("home", async () => page))));
+          await pages.invalidate("home");
+          seen.push((await cluster.peers()).state);
+          cluster.answer("greet", () => "hello");
+          await cluster.send("news");
+          seen.push((await cluster.ask("greet"))[0].text);
+          await new Promise((start) => cluster.job("report", { start, stop: () => seen.push("stopped") }));
+          await cluster.close();
+          process.nextTick = nextTick;
+          console.log(seen.join());
+        });
+    """)
+    assert output == ["first,first,usable,hello,stopped"]
+
+
+def test_node_opts_out_of_the_proxy_that_a_runtime_gives_every_pool(agent):
+    """Deno takes http_proxy for any http.Agent without a `proxyEnv`."""
+    output, _ = run_script("node", agent, """
+        const http = require("node:http");
+        const { addRequest } = http.Agent.prototype;
+        const seen = new Set();
+        http.Agent.prototype.addRequest = function (request, ...rest) {
+          seen.add(`${request.method} ${JSON.stringify(this.options.proxyEnv)}`);
+          addRequest.call(this, request, ...rest);
+        };
+        require("cserf").connect().then(async (cluster) => {
+          await cluster.send("news");
+          await cluster.close();
+          console.log([...seen].join());
+        });
+    """)
+    assert output == ["GET {},POST {}"]
+
+
+def test_a_logger_gets_warnings_and_routine_messages_but_the_console_only_warnings(agent):
+    output, log = run_script("node", agent, """
+        const logger = Object.fromEntries(["info", "warn", "error"].map((level) => [level, () => console.log(level)]));
+        (async () => {
+          for (const options of [{ logger }, {}]) {
+            const cluster = await require("cserf").connect(options);
+            const job = cluster.job("report", { start() {}, stop() {}, sticky: true }, { stopTimeout: 60_000 });
+            while (!job.reason) await new Promise(setImmediate);
+            await cluster.close();
+          }
+        })();
+    """)
+    assert output == ["warn", "info"]
+    assert log.startswith('cserf: Ignoring "sticky"') and len(log.splitlines()) == 1

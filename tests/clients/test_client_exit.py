@@ -1,0 +1,119 @@
+"""What the end of a process does to its jobs and its invalidations."""
+
+import pytest
+
+from client_apps import run_script
+
+PROGRAM = """
+    import multiprocessing, sys, threading, time, cserf
+
+    def consume(stopping):
+        working.release()
+        stopping.wait()
+
+    def in_threads(stopping):
+        from concurrent.futures import ThreadPoolExecutor
+        with ThreadPoolExecutor(2) as pool:
+            pool.submit(consume, stopping)
+            stopping.wait()
+            pool.submit(print, "stopped")
+
+    def in_the_programs_pool(stopping):
+        shared_pool.submit(consume, stopping).result()
+        print("stopped")
+
+    def consume_in_child():
+        consume(stop_children)
+
+    def in_processes(stopping):
+        from concurrent.futures import ProcessPoolExecutor
+        with ProcessPoolExecutor(1, mp_context=forking) as pool:
+            pool.submit(consume_in_child)
+            stopping.wait()
+            stop_children.set()
+        print("stopped")
+
+    def in_a_process(stopping):
+        child = forking.Process(target=consume_in_child)
+        child.start()
+        stopping.wait()
+        stop_children.set()
+        child.join()
+        print("stopped")
+
+    cluster = cserf.connect(standalone=True)
+    forking = multiprocessing.get_context("fork")
+    working, stop_children = forking.Semaphore(0), forking.Event()
+"""
+
+
+@pytest.mark.parametrize("work", ["in_threads", "in_the_programs_pool", "in_processes", "in_a_process"])
+def test_an_exit_stops_a_job_before_python_waits_for_its_pool(work):
+    assert run_script("python", None, PROGRAM + f"""
+    import atexit, concurrent.futures
+    shared_pool = concurrent.futures.ThreadPoolExecutor(1)
+    shared_pool.submit(int).result()
+    pages = cluster.cache("pages", {{}})
+    atexit.register(pages.invalidate, "an exit handler can still do this")
+    cluster.job("consumer", {work}, stop_timeout=60)
+    working.acquire()
+    sys.exit()
+    """) == (["stopped"], "")
+
+
+def test_a_program_that_lives_on_in_a_thread_keeps_its_job_until_that_thread_ends():
+    assert run_script("python", None, PROGRAM + """
+    def live_on():
+        while not concurrent.futures.thread._shutdown:
+            time.sleep(0.01)
+        print(job.running)
+
+    import concurrent.futures
+    shared_pool = concurrent.futures.ThreadPoolExecutor(1)
+    job = cluster.job("consumer", in_the_programs_pool, stop_timeout=60)
+    working.acquire()
+    threading.Thread(target=live_on).start()
+    """) == (["True", "stopped"], "")
+
+
+def test_a_program_that_lives_on_in_a_pool_is_told_that_its_job_has_stopped():
+    _, log = run_script("python", None, PROGRAM + """
+    import concurrent.futures, logging
+    told = threading.Event()
+    logging.getLogger("cserf").addFilter(lambda record: told.set() or True)
+    cluster.job("consumer", consume)
+    working.acquire()
+    concurrent.futures.ThreadPoolExecutor().submit(lambda: told.wait() and time.sleep(0.5))
+    """)
+    assert "keep the main thread alive" in log
+
+
+def test_a_child_of_multiprocessing_sends_its_invalidations_before_it_exits(apps, agent):
+    reader = apps.start("node", agent)
+    apps.warm("home", "about")
+    _, log = run_script("python", agent, """
+        import multiprocessing, cserf
+
+        def work():
+            for key in *map(str, range(200)), "home":
+                pages.invalidate(key)
+
+        pages = cserf.connect().cache("pages", {})
+        multiprocessing.get_context("fork").Process(target=work).start()
+    """)
+    reader.wait("status", until=lambda status: "home" not in status["cached"])
+    assert log == ""
+
+
+@pytest.mark.parametrize("last_step, is_lost", [
+    ('await pages.invalidate("home")', True), ("await pages.clear()", True), ('cluster.send("news")', True),
+    ('await pages.invalidate("home"); cluster.close()', True), ('await pages.invalidate("home"); await cluster.flush()', False)])
+def test_node_reports_what_an_exit_without_close_loses(agent, last_step, is_lost):
+    _, log = run_script("node", agent, """
+        require("cserf").connect().then(async (cluster) => {
+          const pages = cluster.cache("pages", new Map());
+          LAST_STEP;
+          process.exit();
+        });
+    """.replace("LAST_STEP", last_step))
+    assert ["await cluster.close()" in line for line in log.splitlines()] == [True] * is_lost

@@ -1,0 +1,334 @@
+"""Loaders: shared loads, nested reads, and the manual's recipe for tags. Most of these need no agent."""
+
+import textwrap
+
+import pytest
+
+from client_apps import OTHER, run_script
+from manual import code_block
+from node_packages import NODE_MODULES, require_node_packages
+
+# Each reader has a loader that waits until the script settles it. `loads` lists those that were called.
+PRELUDES = {"python": """
+    import asyncio, threading, cserf, cserf._loads
+
+    async def settle():
+        for _ in range(20):
+            await asyncio.sleep(0)
+
+    async def read(count=1):
+        def load():
+            loads.append(asyncio.Future())
+            return loads[-1]
+        readers = [asyncio.ensure_future(pages.aget("home", load)) for _ in range(count)]
+        await settle()
+        return readers
+
+    cluster, loads = cserf.connect(standalone=True), []
+    pages = cluster.cache("pages", {}, share_loads=SHARE)
+    async def main():
+    BODY
+    asyncio.run(main())
+""", "node": """
+    const { deepStrictEqual: same, rejects } = require("node:assert");
+    const { setImmediate: settle } = require("node:timers/promises");
+    require("cserf").connect({ standalone: true }).then(async (cluster) => {
+      const pages = cluster.cache("pages", new Map(), { shareLoads: SHARE });
+      const loads = [];
+      const load = () => new Promise((resolve, reject) => loads.push({ resolve, reject }));
+      const read = (count = 1) => Array.from({ length: count }, () => pages.get("home", load));
+    BODY
+      console.log("done");
+    });
+"""}
+
+
+def run_readers(language, share=True, **bodies):
+    body = textwrap.indent(textwrap.dedent(bodies[language]), "    ")
+    flag = str(share) if language == "python" else str(share).lower()
+    output, log = run_script(language, None, textwrap.dedent(PRELUDES[language]).replace("SHARE", flag).replace("BODY", body))
+    assert (output, log) == (["done"] * (language == "node"), "")
+
+
+def test_concurrent_misses_share_one_load_even_if_it_finds_nothing(language):
+    run_readers(language, python="""
+        readers = await read(50)
+        loads[0].set_result(None)
+        assert await asyncio.gather(*readers) == [None] * 50 and len(loads) == 1
+    """, node="""
+        const readers = read(50);
+        loads[0].resolve(undefined);
+        same([await Promise.all(readers), loads.length], [Array(50).fill(undefined), 1]);
+    """)
+
+
+def test_loads_are_not_shared_unless_that_is_asked_for(language):
+    assert run_script(language, None, {"python": """
+        import asyncio, cserf
+
+        async def main():
+            pages = cserf.connect(standalone=True).cache("pages", {})
+            print(*await asyncio.gather(*(pages.aget("home", lambda name=name: asyncio.sleep(0, name)) for name in "ab")))
+
+        asyncio.run(main())
+    """, "node": """
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          const pages = cluster.cache("pages", new Map(), { sharedLoads: true });
+          console.log(...await Promise.all(["a", "b"].map((name) => pages.get("home", async () => name))));
+        });
+    """}[language]) == (["a b"], 'cserf: Ignoring the unknown cache option "sharedLoads"\n' * (language == "node"))
+
+
+@pytest.mark.parametrize("share", [True, False])
+def test_a_load_from_before_an_invalidation_reaches_neither_later_readers_nor_the_cache(language, share):
+    run_readers(language, share, python="""
+        for invalidate in pages.invalidate, lambda key: pages.clear(), lambda key: cluster.send("invalidate:pages", key):
+            pages.clear()
+            (early,) = await read()
+            invalidate("home")
+            (late,) = await read()
+            loads[-2].set_result("old")
+            assert await early == "old"
+            (later,) = await read()
+            for load in loads:
+                if not load.done():
+                    load.set_result("new")
+            assert [await late, await later, await pages.aget("home", None)] == ["new"] * 3
+    """, node="""
+        const send = (key) => cluster.send("invalidate:pages", key);
+        for (const invalidate of [(key) => pages.invalidate(key), () => pages.clear(), send]) {
+          await pages.clear();
+          const [early] = read();
+          await invalidate("home");
+          const [late] = read();
+          loads.at(-2).resolve("old");
+          same(await early, "old");
+          const [later] = read();
+          for (const { resolve } of loads) resolve("new");
+          same([await late, await later, await pages.get("home")], ["new", "new", "new"]);
+        }
+    """)
+
+
+def test_a_failed_load_fails_only_its_own_reader_and_one_other_takes_over(language):
+    run_readers(language, python="""
+        first, *others = await read(50)
+        loads[0].set_exception(KeyError("broken"))
+        await settle()
+        assert isinstance(first.exception(), KeyError) and len(loads) == 2
+        loads[1].set_result("page")
+        assert await asyncio.gather(*others) == ["page"] * 49
+    """, node="""
+        const [first, ...others] = read(50);
+        loads[0].reject(new Error("broken"));
+        await rejects(first, /broken/);
+        await settle();
+        same(loads.length, 2);
+        loads[1].resolve("page");
+        same(await Promise.all(others), Array(49).fill("page"));
+    """)
+
+
+def test_readers_do_not_queue_up_behind_a_database_that_keeps_failing(language):
+    run_readers(language, python="""
+        readers = await read(50)
+        for number in range(4):
+            assert len(loads) == number + 1
+            loads[number].set_exception(KeyError("broken"))
+            await settle()
+            readers[number].exception()
+        assert len(loads) == 50
+    """, node="""
+        Promise.allSettled(read(50));
+        for (let number = 0; number < 4; number++) {
+          same(loads.length, number + 1);
+          loads[number].reject(new Error("broken"));
+          await settle();
+        }
+        same(loads.length, 50);
+        for (const { resolve } of loads) resolve();
+    """)
+
+
+@pytest.mark.parametrize("winner", [0, 1], ids=["slow", "hung"])
+def test_a_load_that_takes_too_long_gets_one_rival_and_the_first_result_serves_all(language, winner):
+    run_readers(language, python=f"""
+        readers = await read(50)
+        while len(loads) < 2:
+            await asyncio.sleep(0.05)
+        loads[{winner}].set_result("page")
+        await settle()
+        assert [reader.result() for reader in readers if reader.done()] == ["page"] * 49
+        assert len(loads) == 2 and await pages.aget("home", None) == "page"
+    """, node=f"""
+        const served = [];
+        for (const reader of read(50)) reader.then((page) => served.push(page));
+        while (loads.length < 2) await require("node:timers/promises").setTimeout(50);
+        loads[{winner}].resolve("page");
+        await settle();
+        same([served, loads.length, await pages.get("home")], [Array(49).fill("page"), 2, "page"]);
+    """)
+
+
+def test_nothing_is_shared_while_the_cache_is_inactive(language):
+    run_readers(language, python="""
+        await read()
+        cluster.close()
+        await read(3)
+        assert len(loads) == 4
+    """, node="""
+        read();
+        await cluster.close();
+        read(3);
+        same(loads.length, 4);
+        for (const { resolve } of loads) resolve();
+    """)
+
+
+def test_a_canceled_reader_takes_no_other_with_it():
+    run_readers("python", python="""
+        loader, waiter, *others = await read(5)
+        waiter.cancel()
+        await settle()
+        assert len(loads) == 1
+        loader.cancel()
+        await settle()
+        loads[1].set_result("page")
+        assert await asyncio.gather(*others) == ["page"] * 3 and len(loads) == 2
+    """)
+
+
+def test_threads_and_coroutines_share_a_load_but_none_waits_for_its_own_thread():
+    run_readers("python", python="""
+        cserf._loads.TURN_S = 3600
+        (loader,) = await read()
+        threads = [asyncio.ensure_future(asyncio.to_thread(pages.get, "home", None)) for _ in range(3)]
+        while len(pages._tickets["home"].turn._ended._waiters) < 3:
+            await asyncio.sleep(0.01)
+        assert pages.get("home", lambda: "page") == "page"
+        assert await asyncio.gather(*threads) == ["page"] * 3
+
+        gate, loading = threading.Event(), []
+        pages.clear()
+        thread = asyncio.ensure_future(asyncio.to_thread(pages.get, "home", lambda: loading.append(1) or gate.wait()))
+        while not loading:
+            await asyncio.sleep(0.01)
+        readers = await read(3)
+        gate.set()
+        assert await asyncio.gather(thread, *readers) == [True] * 4 and len(loads) == 1
+    """)
+
+
+NESTED_READS = {
+    "python plain": 'lists.get("all", lambda: products.get("1", str))',
+    "python async": 'await lists.aget("all", lambda: asyncio.gather(later(), later()))',
+    "python same key": 'await products.aget("1", later)',
+    "node plain": 'await lists.get("all", () => products.get("1", String));',
+    "node async": 'await lists.get("all", async () => Promise.all([await sleep(1), later(), later()]));',
+}
+
+
+@pytest.mark.parametrize("case", NESTED_READS)
+def test_only_a_read_from_a_loader_gets_a_warning_and_only_once(case):
+    language = case.split()[0]
+    _, log = run_script(language, None, {"python": """
+        import asyncio, sys, cserf, cserf._loads
+
+        async def later():
+            await asyncio.sleep(0.001)
+            return await products.aget("1", lambda: asyncio.sleep(0))
+
+        async def leave_a_task():
+            return asyncio.create_task(later())
+
+        async def main():
+            await asyncio.gather(lists.aget("beside", lambda: asyncio.sleep(0.05)), later())
+            await (await lists.aget("after", leave_a_task))
+            print("nested:", file=sys.stderr)
+            for _ in range(2):
+                lists.clear()
+                products.clear()
+                READ
+
+        cserf._loads.TURN_S = 3600
+        cluster = cserf.connect(standalone=True)
+        lists, products = (cluster.cache(name, {}, share_loads=True) for name in ("lists", "products"))
+        asyncio.run(main())
+    """, "node": """
+        const { setTimeout: sleep } = require("node:timers/promises");
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          const [lists, products] = ["lists", "products"].map((name) => cluster.cache(name, new Map(), { shareLoads: true }));
+          const later = () => sleep(1).then(() => products.get("1", String));
+          await Promise.all([lists.get("beside", () => sleep(50)), later()]);
+          await (await lists.get("after", () => ({ task: later() }))).task;
+          console.error("nested:");
+          for (let round = 0; round < 2; round++) {
+            await lists.clear();
+            READ
+          }
+        });
+    """}[language].replace("READ", NESTED_READS[case]))
+    before, warning = log.splitlines()
+    assert before == "nested:" and "A loader reads the cache" in warning and "products" in warning
+
+
+def test_the_recipe_for_tags_drops_every_page_with_the_tag_in_another_replica(apps, language, agent, neighbor):
+    """The first load is overtaken by its invalidation."""
+    if language == "node":
+        require_node_packages()
+    writer = apps.start(OTHER[language], neighbor)
+    recipe = code_block("client-libraries.md", {"python": "def get_tagged", "node": "function getTagged"}[language])
+    writer("invalidate_tags_on", "saved")
+    output, log = run_script(language, agent, textwrap.dedent({"python": """
+        import time, cserf
+        from cachetools import TTLCache
+
+        cluster, price = cserf.connect(), 0
+        RECIPE
+        def save():
+            global price
+            price += 1
+            cluster.send("saved", "product-1")
+            return price - 1
+
+        def read(key, names, load, until):
+            while get_tagged(key, names, load) != until:
+                time.sleep(0.01)
+
+        while not tags.active:
+            time.sleep(0.01)
+        get_tagged("other", ["product-2"], lambda: "cached")
+        get_tagged("list", ["product-2", "product-1"], save)
+        for _ in range(10):
+            read("list", ["product-2", "product-1"], lambda: price, until=price)
+            read("detail", ["product-1"], lambda: price, until=price)
+            save()
+        print(get_tagged("other", ["product-2"], lambda: "loaded"))
+    """, "node": f"""
+        const {{ LRUCache }} = require("{NODE_MODULES}/lru-cache");""" + """
+        const { randomUUID } = require("node:crypto");
+        const { setTimeout: sleep } = require("node:timers/promises");
+        require("cserf").connect().then(async (cluster) => {
+          let price = 0;
+          RECIPE
+          async function save() {
+            price++;
+            await cluster.send("saved", "product-1");
+            return price - 1;
+          }
+          async function read(key, names) {
+            while (await getTagged(key, names, () => price) !== price) await sleep(10);
+          }
+          while (!tags.active) await sleep(10);
+          await getTagged("other", ["product-2"], () => "cached");
+          await getTagged("list", ["product-2", "product-1"], save);
+          for (let round = 0; round < 10; round++) {
+            await read("list", ["product-2", "product-1"]);
+            await read("detail", ["product-1"]);
+            await save();
+          }
+          console.log(await getTagged("other", ["product-2"], () => "loaded"));
+          await cluster.close();
+        });
+    """}[language]).replace("RECIPE", recipe.replace('import { randomUUID } from "node:crypto";', "")))
+    assert (output, log) == (["cached"], "")

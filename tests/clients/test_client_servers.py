@@ -1,0 +1,206 @@
+"""The Python client under uWSGI, gevent and eventlet. Each setup either works, or logs what to change."""
+
+import contextlib
+import importlib.util
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import textwrap
+import urllib.request
+
+import pytest
+
+from agents import TIMEOUT_S, listening, next_port, wait_until
+from client_apps import client_environment, run_script
+
+APPLICATION = """
+import itertools, logging, os, cserf
+
+logging.basicConfig(format="%(levelname)s %(name)s: %(message)s")
+cluster = cserf.connect()
+pages, loads = cluster.cache("pages", {}, share_loads=True), itertools.count()
+
+
+def work(stopping):
+    for _ in range(3):
+        stopping.wait(0.05)
+    print("working between requests", flush=True)
+    stopping.wait()
+
+
+cluster.job("report", work, delay=0.1, stop_timeout=1)
+
+
+def application(request, respond):
+    respond("200 OK", [])
+    if request["REQUEST_METHOD"] == "POST":
+        pages.invalidate(request["PATH_INFO"][1:])
+    return [pages.get("home", lambda: f"{os.getpid()} {next(loads)}").encode()]
+"""
+PATCHES = {"gevent": "from gevent import monkey; monkey.patch_all()", "eventlet": "import eventlet; eventlet.monkey_patch()"}
+
+
+def require(library):
+    if not importlib.util.find_spec(library):
+        pytest.skip(f"{library} is not installed: apt-get install python3-{library}")
+
+
+class Server:
+    def __init__(self, directory, agent):
+        self.directory, self.agent, self.port, self.process = directory, agent, next_port(), None
+
+    def start(self, *command, first_line=""):
+        (self.directory / "app.py").write_text(first_line + APPLICATION, "utf-8")
+        with open(self.directory / "server.log", "wb") as log:
+            self.process = subprocess.Popen(command, cwd=self.directory, env=client_environment(self.agent), stdout=log,
+                                            stderr=log, stdin=subprocess.DEVNULL, start_new_session=True)
+
+    def uwsgi(self, options):
+        program = shutil.which("uwsgi_python3")
+        if not program:
+            pytest.skip("uWSGI is not installed: apt-get install uwsgi-plugin-python3")
+        self.start(program, "--http-socket", f"127.0.0.1:{self.port}", "--need-app", "--module", "app", *options.split())
+
+    def gunicorn(self, library, *options, first_line=""):
+        require(library)
+        self.start(sys.executable, "-m", "gunicorn", f"--worker-class={library}", "--workers=2",
+                   f"--bind=127.0.0.1:{self.port}", *options, "app:application", first_line=first_line)
+
+    def log(self):
+        return (self.directory / "server.log").read_text("utf-8")
+
+    def logs(self):
+        yield "log of the server", self.log()[-6000:]
+
+    def complaints(self):
+        return [line for line in self.log().splitlines() if " cserf: " in line]
+
+    def wait_complaint(self, text):
+        wait_until(lambda: any(line.startswith("ERROR") and text in line for line in self.complaints()), f"an error has {text!r}")
+
+    def request(self, key="", body=None):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://127.0.0.1:{self.port}/{key}", body, TIMEOUT_S) as response:
+            return response.read()
+
+    def assert_caches_and_invalidates(self, reader):
+        wait_until(lambda: listening("127.0.0.1", self.port), "the server listens")
+        wait_until(lambda: self.request() == self.request(), "a worker caches")
+        cached = self.request()
+        reader("invalidate", ["home"])
+        wait_until(lambda: (page := self.request()) != cached and page.split()[0] == cached.split()[0], "that worker reloads")
+        reader("subscribe", "invalidate:pages")
+        for number in range(5):
+            self.request(f"page-{number}", b"")
+            reader.wait_note("invalidate:pages", f"page-{number}")
+
+    def wait_job(self):
+        wait_until(lambda: "working between requests" in self.log(), "the job runs")
+
+
+@pytest.fixture
+def server(tmp_path, agent):
+    made = Server(tmp_path, agent)
+    yield made
+    if made.process:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(made.process.pid, signal.SIGKILL)
+        made.process.wait()
+
+
+@pytest.mark.parametrize("options", ["--master --processes 2 --enable-threads --lazy-apps",
+                                     "--master --processes 2 --enable-threads --py-call-uwsgi-fork-hooks", "--threads 2"])
+def test_uwsgi_works_without_a_complaint_if_it_has_threads_and_no_bare_fork(apps, agent, server, options):
+    server.uwsgi(options)
+    server.wait_job()
+    server.assert_caches_and_invalidates(apps.start("python", agent))
+    assert server.complaints() == []
+
+
+@pytest.mark.parametrize("options, missing", [
+    ("--master --enable-threads", "lazy-apps"), ("--processes 2 --enable-threads", "lazy-apps"),
+    ("--master --enable-threads --set py-call-uwsgi-fork-hooks=false", "lazy-apps")])
+def test_uwsgi_is_told_which_option_it_lacks(server, options, missing):
+    server.uwsgi(options)
+    server.wait_complaint(missing)
+
+
+def test_uwsgi_is_told_to_enable_threads_unless_it_runs_them_anyway(server):
+    """It does since version 2.0.27."""
+    server.uwsgi("--master --lazy-apps")
+    wait_until(lambda: "Python threads support is disabled" in server.log() or "working" in server.log(), "the server starts")
+    if "Python threads support is disabled" in server.log():
+        server.wait_complaint("enable-threads")
+    assert not any("lazy-apps" in line for line in server.complaints())
+
+
+def test_any_fork_without_pythons_hooks_is_reported_once():
+    _, log = run_script("python", None, """
+        import ctypes, os, time, cserf
+
+        pages = cserf.connect(standalone=True).cache("pages", {})
+        time.sleep(0.5)  # A thread that wants the interpreter's lock at such a fork would make the child hang.
+        if ctypes.PyDLL(None).fork() == 0:
+            pages.invalidate("home")
+            pages.invalidate("about")
+            os._exit(0)
+        os.wait()
+    """)
+    assert log.count("forked without Python's hooks") == 1
+
+
+@pytest.mark.parametrize("library", PATCHES)
+def test_gunicorn_works_with_green_workers_and_exits_cleanly(apps, agent, server, library):
+    server.gunicorn(library)
+    server.wait_job()
+    server.assert_caches_and_invalidates(apps.start("python", agent))
+    server.process.terminate()
+    assert server.process.wait(TIMEOUT_S) == 0
+    assert server.complaints() == [] and "Traceback" not in server.log()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("library", PATCHES)
+@pytest.mark.parametrize("is_patched_early", [True, False], ids=["early patch", "late patch"])
+def test_gunicorn_with_green_workers_is_told_not_to_preload(server, library, is_patched_early):
+    server.gunicorn(library, "--preload", first_line=PATCHES[library] * is_patched_early)
+    server.wait_complaint("--preload")
+
+
+@pytest.mark.slow
+def test_caches_work_in_a_child_although_gevent_keeps_the_parents_green_threads(apps, agent, server):
+    server.gunicorn("gevent", "--preload", first_line=PATCHES["gevent"])
+    server.assert_caches_and_invalidates(apps.start("python", agent))
+    assert all("cluster.job() after the fork" in line for line in server.complaints())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("library", PATCHES)
+def test_green_threads_share_loads_and_start_subprocesses(agent, library):
+    require(library)
+    output, log = run_script("python", agent, PATCHES[library] + textwrap.dedent("""
+        import os, subprocess, threading, time, cserf
+
+        def work(stopping):
+            while not stopping.wait(0):
+                if os.getpid() != parent:
+                    os.write(1, b"the job runs in a child\\n")
+                time.sleep(0)
+
+        cluster, loads, parent = cserf.connect(), [], os.getpid()
+        pages = cluster.cache("pages", {}, share_loads=True)
+        job = cluster.job("report", work, delay=0.1, stop_timeout=1)
+        readers = [threading.Thread(target=pages.get, args=["home", lambda: loads.append(time.sleep(0.1))]) for _ in range(20)]
+        for reader in readers:
+            reader.start()
+        for reader in readers:
+            reader.join()
+        while not job.running:
+            time.sleep(0.01)
+        subprocess.run(["true"], check=True)
+        cluster.send("news")
+        print(len(loads), pages.active)
+    """))
+    assert (output, log) == (["1 True"], "")
