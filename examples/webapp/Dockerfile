@@ -2,7 +2,8 @@
 #
 #     docker build --tag cserf-webapp:tutorial --file examples/webapp/Dockerfile .
 FROM debian:12-slim
-RUN apt-get update && apt-get install --yes --no-install-recommends gunicorn python3-cachetools python3-flask && \
+RUN apt-get update && \
+    apt-get install --yes --no-install-recommends gunicorn python3-apscheduler python3-cachetools python3-flask && \
     rm -rf /var/lib/apt/lists/*
 WORKDIR /srv/webapp
 # The client has no dependencies, so a copy does the same as `pip install`.

@@ -1,8 +1,8 @@
-"""The web application of docs/tutorial.md. Each worker process has its own cache, and one of them runs a periodic job.
+"""The web application of docs/tutorial.md. Each worker process has its own cache, and one of them runs the scheduler.
 
     GET  /page/NAME         a page, rendered once and then served from the cache
     POST /invalidate/NAME   drops that page from the cache of every worker on every replica
-    GET  /report            the latest result of the job
+    GET  /report            the latest result of the scheduled task
     GET  /ready             the readiness check
 
 Run it beside an agent with: gunicorn --workers=3 --bind=:8080 app:app"""
@@ -13,12 +13,14 @@ import socket
 import threading
 import time
 
+from apscheduler.schedulers.background import BackgroundScheduler  # type: ignore
 from cachetools import TTLCache  # type: ignore
 from flask import Flask, Response
 
 import cserf
 
 logging.basicConfig(level=logging.INFO, format="worker %(process)d %(message)s")
+logging.getLogger("apscheduler").setLevel(logging.WARNING)
 app = Flask(__name__)
 latest = {"report": "no report yet"}
 
@@ -31,16 +33,22 @@ def render(name: str) -> str:
     return f"{name}, rendered by {worker()} at {time.time():.3f}"
 
 
-def run_reports(stopping: threading.Event) -> None:
-    while not stopping.is_set():
-        cluster.send("report", f"{worker()} ran the report at {time.strftime('%T')}")
-        stopping.wait(1)
+def send_report() -> None:
+    cluster.send("report", f"{worker()} ran the report at {time.strftime('%T')}")
+
+
+def run_scheduler(stopping: threading.Event) -> None:
+    scheduler = BackgroundScheduler(timezone="UTC")
+    scheduler.add_job(send_report, "cron", second="*")
+    scheduler.start()
+    stopping.wait()
+    scheduler.shutdown()  # waits for running tasks
 
 
 cluster = cserf.connect()
-pages = cluster.cache("pages", TTLCache(maxsize=10_000, ttl=600))
+pages = cluster.cache("pages", TTLCache(maxsize=10_000, ttl=600), share_loads=True)
 cluster.subscribe("report", lambda event: latest.update(report=event.text))
-cluster.job("report", run_reports, service="web")
+cluster.job("scheduler", run_scheduler, sticky=True, stop_timeout=20, service="web")
 
 # The cache does not need these two. They only show in the log what it does.
 cluster.subscribe("invalidate:pages", lambda event: logging.info("invalidated: %s", event.text or "all pages"))

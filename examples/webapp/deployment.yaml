@@ -16,6 +16,8 @@ spec:
       annotations:
         cserf/services: web=http://127.0.0.1:8080/ready
     spec:
+      # The default. It covers the preStop hook (2 s), the job's stop timeout (20 s) and the agent's leave.
+      terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

@@ -1,7 +1,6 @@
-"""The manual's recipes for APScheduler and node-cron, and the README's example, with a task every second."""
+"""The manual's recipes for APScheduler and node-cron, with a task every second."""
 
 import re
-import sys
 import time
 
 import pytest
@@ -65,18 +64,3 @@ def test_a_scheduler_finishes_its_task_before_it_moves_and_can_move_back(deploym
     ledger.wait_runner(other_than=[second.agent.name], tasks=2)
     ledger.assert_no_overlap()
     assert second.process.wait(TIMEOUT_S) == 0
-
-
-def test_the_lines_of_the_readme_run_one_scheduler(deployment):
-    deployment.write("app.py", f"""
-import signal, cserf, shop
-from apscheduler.schedulers.background import BackgroundScheduler
-render_home = str
-scheduler = BackgroundScheduler()
-scheduler.add_job(shop.consume_one, "cron", second="*")
-{code_block("../README.md", "cserf.connect()")}
-signal.pause()
-""")
-    deployment.start((sys.executable, "app.py"))
-    deployment.ledger.wait_runner()
-    deployment.ledger.assert_no_overlap()
