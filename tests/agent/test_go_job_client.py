@@ -1,59 +1,221 @@
-"""The Go client in docs/jobs.md follows each of the page's rules."""
+"""The Go package in examples/go/job follows the rules of docs/jobs.md, and behaves as the client libraries do."""
 
+import json
 import shutil
 import signal
+import socket
 import subprocess
-from contextlib import ExitStack
+import time
+import urllib.parse
 from pathlib import Path
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, BackgroundCommand, environment
+from agents import OURS, REPOSITORY, TIMEOUT_S, environment, next_port, run, wait_until
 from jobs import Job
-from manual import code_block
+from previous import previous_release
 
 pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]
 
+SECOND = 10 ** 9  # as a time.Duration
+QUICK = {"Delay": SECOND // 10, "StopTimeout": SECOND}
+QUIET_S = 4  # longer than the delay, and than several retries
+RELEASE_0_14 = "c56f87c"
 
-@pytest.fixture
-def program(tmp_path):
+
+@pytest.fixture(scope="module")
+def program(tmp_path_factory):
+    """Copies the package into a module, as a user would."""
     if not shutil.which("go"):
         pytest.skip("go is not installed: tools/install-packages slow-test")
-    (tmp_path / "job.go").write_text(code_block("jobs.md", "func RunJob"), "utf-8")
-    shutil.copy(Path(__file__).with_name("client_drivers") / "job_driver.go", tmp_path)
-    for command in ["vet"], ["build", "-o", "driver"]:
-        subprocess.run(["go", *command, "job.go", "job_driver.go"], cwd=tmp_path, check=True)
-    return tmp_path / "driver"
+    module = tmp_path_factory.mktemp("go")
+    shutil.copytree(REPOSITORY / "examples/go/job", module / "job")
+    shutil.copy(Path(__file__).with_name("client_drivers") / "job_driver.go", module)
+    for command in ["mod", "init", "driver"], ["vet", "./..."], ["build", "-o", "driver"]:
+        subprocess.run(["go", *command], cwd=module, check=True)
+    assert not subprocess.run(["gofmt", "-d", "."], cwd=module, check=True, capture_output=True, text=True).stdout
+    return module / "driver"
 
 
-def test_the_manuals_client_never_overlaps_and_reports_its_failures(program, cluster, tmp_path):
-    job = Job(tmp_path, "backup")
+class Worker(subprocess.Popen):
+    def __init__(self, cluster, command, variables):
+        self.log_path = cluster.new_path("worker", ".log")
+        with open(self.log_path, "wb") as log:
+            super().__init__(command, env=environment(**variables), stdout=log, stderr=log)
+        cluster.cleanup.callback(self.wait)
+        cluster.cleanup.callback(self.kill)
+
+    def log(self):
+        return self.log_path.read_text("utf-8")
+
+    def wait_log(self, text):
+        wait_until(lambda: (text in self.log(), self.log()), f"the worker logs '{text}'")
+
+
+@pytest.fixture
+def job(tmp_path):
+    return Job(tmp_path, "backup")
+
+
+@pytest.fixture
+def start(program, cluster, job):
+    def start_worker(agent, work="locks", variables=None, launcher=(), job=job, **options):
+        command = [*launcher, program, job.directory, agent.name, work, json.dumps(options)]
+        return Worker(cluster, command, {"SERF_RPC_ADDR": agent.rpc_address} if variables is None else variables)
+    return start_worker
+
+
+def test_the_job_never_overlaps_and_reports_its_failures(start, cluster, job):
     (job.directory / "fail-once").touch()
     other = cluster.agent(OURS, "db-1")
     preferred = cluster.grow(OURS, "db-2", join=[other])
-    with ExitStack() as stack:
-        def start(agent):
-            return stack.enter_context(BackgroundCommand([program, job.directory, agent.name],
-                                                         env=environment(SERF_RPC_ADDR=agent.rpc_address)))
-        start(other)
-        other.wait_log("has failed, .*: the queue is down")
-        job.wait_runner([other])
-        workers = [start(preferred) for _ in range(2)]
-        job.wait_runner([preferred])  # after a stop record
+    start(other)
+    other.wait_log("has failed, .*: the queue is down")
+    job.wait_runner([other])
+    workers = [start(preferred) for _ in range(2)]
+    job.wait_runner([preferred])  # after a stop record
 
-        preferred.process.send_signal(signal.SIGSTOP)
-        job.wait_runner([other])  # after silence
-        preferred.process.send_signal(signal.SIGCONT)
-        job.wait_runner([preferred])
+    preferred.process.send_signal(signal.SIGSTOP)
+    job.wait_runner([other])  # after silence
+    preferred.process.send_signal(signal.SIGCONT)
+    job.wait_runner([preferred])
 
-        preferred.kill()
-        job.wait_runner([other])  # after the end of the stream
-        preferred.start()
-        job.wait_runner([preferred])
+    preferred.kill()
+    job.wait_runner([other])  # after the end of the stream
+    preferred.start()
+    job.wait_runner([preferred])
 
-        for worker in workers:
-            worker.terminate()
-        assert [worker.wait(TIMEOUT_S) for worker in workers] == [0, 0]
-        job.wait_runner([other])
+    for worker in workers:
+        worker.terminate()
+    assert [worker.wait(TIMEOUT_S) for worker in workers] == [0, 0]
+    job.wait_runner([other])
     assert job.overlaps() == []
     assert len(other.log_lines("has failed, and restarts") + preferred.log_lines("has failed, and restarts")) == 1
+
+
+def test_a_sticky_runner_keeps_the_job_when_a_preferred_member_is_added(start, cluster, job):
+    other = cluster.agent(OURS, "db-1")
+    first = start(other, Sticky=True)
+    job.wait_runner([other])
+    preferred = cluster.grow(OURS, "db-2", join=[other])
+    assert job.owner([other, preferred]) is preferred
+    start(preferred, Sticky=True)
+    wait_until(lambda: "job:backup" in other.members()["db-2"]["tags"], "the new candidate is known")
+    time.sleep(3 * QUIET_S)
+    assert job.runners() == ["db-1"]
+    first.terminate()
+    job.wait_runner([preferred])
+    assert job.overlaps() == []
+
+
+def test_work_that_returns_early_is_not_started_again_and_can_still_move(start, cluster):
+    other = cluster.agent(OURS, "db-1")
+    preferred = cluster.grow(OURS, "db-2", join=[other])
+    first = start(other, "returns", **QUICK)
+    first.wait_log("has returned before it was told to stop")
+    time.sleep(QUIET_S)
+    start(preferred, "returns", **QUICK).wait_log("started")
+    assert first.log().count("started") == first.log().count("has returned") == 1
+    assert not other.log_lines("has failed|has not stopped")
+
+
+def test_work_that_does_not_stop_is_reported_and_does_not_block_the_exit(start, cluster):
+    worker = start(cluster.agent(OURS), "hangs", **QUICK)
+    worker.wait_log("started")
+    worker.terminate()
+    assert worker.wait(TIMEOUT_S) == 1
+    assert "has not stopped within its StopTimeout of 1s" in worker.log()
+
+
+def test_a_missing_or_old_agent_is_logged_once_and_the_job_starts_after_an_upgrade(start, cluster):
+    old = cluster.prepare(previous_release(RELEASE_0_14), "db-1")
+    worker = start(old, "returns", Sticky=True, **QUICK)
+    for complaint, remedy in ("no connection to the agent", old.start), ("sticky jobs need cserf 0.15.0", old.terminate):
+        worker.wait_log(complaint)
+        time.sleep(QUIET_S)
+        assert worker.log().count(complaint) == 1
+        remedy()
+    cluster.agent(OURS, "db-1", host=old.host)
+    worker.wait_log("started")
+    assert worker.log().count("can run in this process again") == 1
+
+
+@pytest.fixture
+def fake_agent(cluster):
+    """A listener, whose address is that of an agent that has not been started."""
+    agent = cluster.prepare(OURS)
+    with socket.create_server((agent.host, agent.rpc_port)) as listener:
+        listener.settimeout(TIMEOUT_S)
+        yield agent, listener
+
+
+def test_every_option_reaches_the_agent(start, fake_agent, tmp_path):
+    agent, listener = fake_agent
+    start(agent, job=Job(tmp_path, "50% a+b?"), Service="web", Tags={"role": "a+ b", "zone": "(x|y)"}, Alive=3,
+          Delay=SECOND // 2, StopTimeout=90 * SECOND, Sticky=True)
+    with listener.accept()[0] as connection, connection.makefile() as request:
+        path, query = request.readline().split()[1].split("?")
+    assert urllib.parse.unquote(path) == "/v1/job/50% a+b?"
+    assert sorted(urllib.parse.parse_qsl(query)) == [
+        ("alive", "3"), ("delay", "500ms"), ("service", "web"), ("sticky", "true"), ("stop_timeout", "1m30s"),
+        ("tag", "role=a+ b"), ("tag", "zone=(x|y)")]
+
+
+def test_a_start_that_a_stop_has_overtaken_runs_nothing(start, fake_agent):
+    agent, listener = fake_agent
+    worker = start(agent, "returns")
+    for _ in range(3):
+        with listener.accept()[0] as connection:
+            connection.sendall(b'HTTP/1.0 200 OK\r\n\r\ndata: {"event":"start","id":"1"}\n\ndata: {"event":"stop"}\n\n')
+            while connection.recv(4096):
+                pass
+    assert not worker.log()
+
+
+def test_it_accepts_the_addresses_and_tokens_that_the_serf_command_accepts(start, cluster, tmp_path):
+    port, path, token = next_port(), tmp_path / "rpc.sock", "pa$s wörd"
+    protected = cluster.agent(OURS, "ipv4", f"-rpc-addr=127.0.0.1:{port}", config={"rpc_auth": token})
+    cluster.agent(OURS, "ipv6", "-rpc-addr=[::1]:7373", config={"rpc_auth": token})
+    cluster.agent(OURS, "socket", f"-rpc-addr=unix:{path}", config={"rpc_auth": token})
+    unprotected = cluster.agent(OURS, "unprotected").rpc_address
+    address = f"127.0.0.1:{port}"
+    addresses = [address, f" {address}\r\n", f'"{address}"', f"' {address} '", f":{port}", f"localhost:{port}",
+                 f"[127.0.0.1]:{port}", f"127.0.0.1:+{port}", f"127.0.0.1:0{port}", "[::1]:7373", "[::1]", "::1", ":7373",
+                 f"unix:{path}", f'"unix:{path}"\n']
+    tokens = [f"{token}\n", f"\t{token}\r\n", f'"{token}"', f"' {token} '\n", f"\ufeff{token}\xa0"]
+    spellings = [*((each, token) for each in addresses), *((address, each) for each in tokens),
+                 (unprotected, ""), (unprotected, "\n")]
+    workers = []
+    for number, (address, token) in enumerate(spellings):
+        variables = {"SERF_RPC_ADDR": address, "SERF_RPC_AUTH": token, "http_proxy": f"http://127.0.0.1:{next_port()}"}
+        assert run(OURS, "members", env=environment(**variables)).returncode == 0, variables
+        workers.append(start(protected, "returns", variables, job=Job(tmp_path, str(number)), **QUICK))
+    for worker in workers:
+        worker.wait_log("started")
+
+
+def test_the_default_address_is_that_of_a_sidecar_and_options_override_the_environment(start, cluster, tmp_path):
+    sidecar = cluster.agent(OURS, "sidecar", "-rpc-addr=127.0.0.1:7373")
+    protected = cluster.agent(OURS, "protected", config={"rpc_auth": "sesame"})
+    start(sidecar, "returns", {}, **QUICK).wait_log("started")
+    wrong = {"SERF_RPC_ADDR": "127.0.0.1:7373", "SERF_RPC_AUTH": "wrong"}
+    start(protected, "returns", wrong, Address=protected.rpc_address).wait_log("the token does not match")
+    start(protected, "returns", wrong, Address=protected.rpc_address, Token="sesame", **QUICK).wait_log("started")
+
+
+def test_the_socket_of_serf_setup_has_the_same_fallback_as_for_the_serf_command(start, cluster, tmp_path):
+    agent = cluster.agent(OURS, "socket", f"-rpc-addr=unix:{tmp_path}/rpc.sock")
+    script = 'mount -t tmpfs none /var/lib && mount -t tmpfs none /run && ln -s "$0" /run/cserf && exec "$@"'
+    launcher = ["unshare", "--mount", "sh", "-c", script, tmp_path]
+    start(agent, "returns", {"SERF_RPC_ADDR": "unix:/var/lib/serf/rpc.sock"}, launcher, **QUICK).wait_log("started")
+
+
+@pytest.mark.parametrize("options, complaint", [
+    *(({"Address": address}, "invalid agent address") for address in
+      ["127.0.0.1", "127.0.0.1:", "127.0.0.1:70000", "::1:7373", "unix:", "http://127.0.0.1:7373", "none"]),
+    ({"Token": "two\nlines"}, "control character"),
+    ({"Tags": {"role": "("}}, "missing closing parenthesis")])
+def test_a_mistake_that_cannot_heal_ends_the_job_with_an_error(start, cluster, options, complaint):
+    worker = start(cluster.agent(OURS), **options)
+    assert worker.wait(TIMEOUT_S) == 1
+    assert complaint in worker.log()

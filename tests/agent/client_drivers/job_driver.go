@@ -1,15 +1,20 @@
-// Runs the manual's RunJob with work that takes the locks of jobs.Job. The arguments are the job's
-// directory and the member's name.
+// Runs examples/go/job with work that takes the locks of jobs.Job. The arguments are the job's
+// directory, the member's name, the name of the work, and job.Options as JSON.
 package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
+
+	"driver/job"
 )
 
 func path(name string) string {
@@ -24,7 +29,7 @@ func lock(name string, how int) (*os.File, bool) {
 	return file, syscall.Flock(int(file.Fd()), how) == nil
 }
 
-func work(ctx context.Context) error {
+func locks(ctx context.Context) error {
 	member := os.Args[2]
 	if os.Remove(path("fail-once")) == nil {
 		return errors.New("the queue is down")
@@ -43,8 +48,26 @@ func work(ctx context.Context) error {
 	return ctx.Err()
 }
 
+var works = map[string]func(context.Context) error{
+	"locks": locks,
+	"returns": func(context.Context) error {
+		fmt.Println("started")
+		return nil
+	},
+	"hangs": func(context.Context) error {
+		fmt.Println("started")
+		select {}
+	},
+}
+
 func main() {
+	var options job.Options
+	if err := json.Unmarshal([]byte(os.Args[4]), &options); err != nil {
+		panic(err)
+	}
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer cancel()
-	RunJob(ctx, "backup", nil, work)
+	if job.Run(ctx, strings.TrimPrefix(filepath.Base(os.Args[1]), "job-"), options, works[os.Args[3]]) != nil {
+		os.Exit(1)
+	}
 }
