@@ -163,6 +163,8 @@ test-ci: ## what CI adds to `make test`: lint, packaging, machines and a short l
 test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; over four hours
 	@tools/install-packages $(test_packages) lint fuzz install-test clients slow-test package package-test image container cross image-test
 	@tools/install-node-packages
+	@tools/install-node-packages servers
+	@tools/install-node-packages next-15
 	@tools/unpack-serf
 	@tools/unpack-haproxy
 	@tools/unpack-haproxy experimental

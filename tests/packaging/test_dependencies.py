@@ -346,6 +346,15 @@ def test_corepack_stands_in_for_a_missing_npm(install_node_packages, programs):
     assert done.returncode == 0, done.stderr
 
 
-def test_every_npm_package_is_pinned_by_its_checksum_and_not_to_a_registry():
-    packages = json.loads((ROOT / "tools/node/package-lock.json").read_bytes())["packages"]
+def test_a_set_of_large_npm_packages_has_a_directory_of_its_own(install_node_packages, programs, tmp_path):
+    programs("npm", 'mkdir -p "$3/node_modules"')
+    assert install_node_packages("--optional", "servers").returncode == 0
+    assert [path.name for path in (tmp_path / "build").iterdir()] == ["node-servers"]
+    assert "pm2" in (tmp_path / "build/node-servers/package.json").read_text("utf-8")
+    assert "usage:" in install_node_packages("server").stderr
+
+
+@pytest.mark.parametrize("directory", ["tools/node", "tools/node/servers", "tools/node/next-15"])
+def test_every_npm_package_is_pinned_by_its_checksum_and_not_to_a_registry(directory):
+    packages = json.loads((ROOT / directory / "package-lock.json").read_bytes())["packages"]
     assert not [name for name, entry in packages.items() if name and ("resolved" in entry or "integrity" not in entry)]
