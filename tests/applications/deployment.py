@@ -27,11 +27,11 @@ def replaced(source, old, new):
 
 
 class Replica:
-    def __init__(self, directory, agent, command):
+    def __init__(self, directory, agent, command, extra_variables):
         self.agent, self.port = agent, next_port()
         self.log_path = agent.cluster.new_path(f"{agent.name}-application", ".log")
         variables = environment(SERF_RPC_ADDR=agent.rpc_address, PORT=str(self.port), REPLICA=agent.name, SHOP=str(directory),
-                                PYTHONPATH=str(REPOSITORY / "clients/python"))
+                                PYTHONPATH=str(REPOSITORY / "clients/python"), **extra_variables)
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen([word.format(port=self.port) for word in command], cwd=directory, env=variables,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
@@ -81,7 +81,7 @@ class Replica:
 
 class Deployment:
     def __init__(self, cluster, directory):
-        self.cluster, self.directory, self.replicas = cluster, directory, {}
+        self.cluster, self.directory, self.replicas, self.variables = cluster, directory, {}, {}
         shutil.copytree(Path(__file__).with_name("programs"), directory)
         self.ledger = TaskLedger(directory)
 
@@ -89,7 +89,7 @@ class Deployment:
         (self.directory / name).write_text(text, "utf-8")
 
     def start_beside(self, agent, command):
-        self.replicas[agent.name] = Replica(self.directory, agent, command)
+        self.replicas[agent.name] = Replica(self.directory, agent, command, self.variables)
         return self.replicas[agent.name]
 
     def start(self, command, *flags, count=2):

@@ -1,0 +1,3 @@
+export { POST } from "../revalidate/route.js";
+
+export const runtime = "edge";

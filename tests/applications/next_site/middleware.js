@@ -1,0 +1,2 @@
+// Most sites have a middleware, which runs in the Edge runtime, where the client cannot.
+export function middleware() {}
