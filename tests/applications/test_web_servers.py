@@ -4,47 +4,29 @@ import collections
 import os
 import re
 import signal
+import time
 
 import pytest
 
+import servers
 from agents import OURS, TIMEOUT_S, wait_until
-from deployment import GUNICORN, UVICORN, WORKERS, hung, replaced
+from deployment import WORKERS, hung, replaced
 from http_api import Api
 from manual import code_block
-from node_packages import link_node_packages
 from task_ledger import pid_of, replica_of
 
 pytestmark = pytest.mark.unsanitized
 
-PAGE = "client-libraries.md"
 Server = collections.namedtuple("Server", "command workers")
-SERVERS = {
-    "gunicorn": Server(GUNICORN, WORKERS),
-    "gunicorn-preload": Server((*GUNICORN, "--preload"), WORKERS),
-    "uvicorn": Server(UVICORN, WORKERS),
-    "express": Server(("node", "app.mjs"), 1),
-    "node-cluster": Server(("node", "primary.mjs"), WORKERS)}
+IN_CI = ["gunicorn", "gunicorn_preload", "uvicorn", "express", "node_cluster"]
+SLOW = ["gunicorn_gevent", "uwsgi", "django", "django_uwsgi", "nestjs_pm2"]
 CALLBACK_ERROR = re.compile(r"ZeroDivisionError: division|Error: a bad callback")
 
 
-@pytest.fixture(params=SERVERS)
+@pytest.fixture(params=[*IN_CI, *(pytest.param(name, marks=pytest.mark.slow) for name in SLOW)])
 def server(request, deployment):
-    """Writes the applications. Each gets a callback that fails at every invalidation."""
-    def python(title):
-        return replaced(code_block(PAGE, title), 'cluster.job(',
-                        'cluster.subscribe("invalidate:pages", lambda event: 1 / 0); cluster.job(')
-    # With --preload, the master caches this page, and no worker may inherit it.
-    deployment.write("app.py", python("# gunicorn") + 'get_page("home")\n')
-    # Debian 12 has the last FastAPI without the argument `lifespan`.
-    deployment.write("asgi.py", replaced(python("# uvicorn"), "from shop", "from async_shop")
-                     + "app.router.lifespan_context = lifespan\n")
-    deployment.write("app.mjs", code_block(PAGE, "// node app.mjs")
-                     + 'cluster.subscribe("invalidate:pages", async () => { throw new Error("a bad callback"); });\n')
-    deployment.write("primary.mjs", code_block(PAGE, "// node primary.mjs"))
     deployment.write("home", "first")
-    if SERVERS[request.param].command[0] == "node":
-        link_node_packages(deployment.directory, "express", "lru-cache")
-    return SERVERS[request.param]
+    return Server(getattr(servers, request.param)(deployment), 1 if request.param == "express" else WORKERS)
 
 
 def test_an_application_serves_without_its_agent_and_caches_once_it_is_there(cluster, deployment, server):
@@ -94,6 +76,21 @@ def test_a_server_that_shuts_down_sends_its_queued_invalidations(deployment, ser
 
 
 @pytest.mark.slow
+def test_a_server_that_shuts_down_lets_the_job_finish_its_task(deployment, server):
+    replica, = deployment.start(server.command, count=1)
+    replica.wait_cached("first", server.workers)
+    deployment.ledger.wait_runner()
+    deployment.write("hold", "")
+    time.sleep(0.5)  # The current task may be past the point where it looks for that file.
+    replica.process.terminate()
+    time.sleep(3)  # within the stop timeout, but longer than PM2 waits by default
+    assert deployment.ledger.entries()[-1][1] == "begin"
+    (deployment.directory / "hold").unlink()
+    assert replica.process.wait(TIMEOUT_S) == 0
+    assert deployment.ledger.entries()[-1][1] == "end"
+
+
+@pytest.mark.slow
 def test_the_job_resumes_when_its_process_is_killed(deployment, server):
     """With --preload, that is the master. Its workers are suspended, so they would keep an inherited connection open."""
     workers = {replica: replica.wait_cached("first", server.workers) for replica in deployment.start(server.command)}
@@ -106,7 +103,7 @@ def test_the_job_resumes_when_its_process_is_killed(deployment, server):
     deployment.ledger.assert_no_overlap(killed=[runner])
 
 
-@pytest.mark.parametrize("server", ["gunicorn-preload"], indirect=True)
+@pytest.mark.parametrize("server", ["gunicorn_preload"], indirect=True)
 def test_a_worker_that_is_forked_while_the_job_runs_neither_runs_nor_stops_it(deployment, server):
     replica, = deployment.start(server.command, count=1)
     master = deployment.ledger.wait_runner()
@@ -122,12 +119,46 @@ def test_a_worker_that_is_forked_while_the_job_runs_neither_runs_nor_stops_it(de
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("server", ["gunicorn-preload"], indirect=True)
+@pytest.mark.parametrize("server", ["gunicorn_preload"], indirect=True)
 def test_a_hook_runs_the_job_of_a_preloaded_application_in_a_worker(deployment, server):
-    deployment.write("app.py", replaced(code_block(PAGE, "# gunicorn"), 'cluster.job("consumer", consume)\n', ""))
+    deployment.write("app.py", replaced(code_block(servers.PAGE, "# gunicorn"), 'cluster.job("consumer", consume)\n', ""))
     deployment.write("gunicorn.conf.py", 'def post_worker_init(worker):\n'
                                          '    import app\n'
                                          '    app.cluster.job("consumer", app.consume)\n')
     replica, = deployment.start(server.command, count=1)
     assert deployment.ledger.wait_runner() in replica.wait_cached("first", server.workers)
     deployment.ledger.assert_no_overlap()
+
+
+DJANGO_SHELL = """
+import pathlib, time
+from django.db import transaction
+from shop.caches import get_page
+from shop.models import Page
+with transaction.atomic():
+    Page("home", "rolled back").save()
+    assert get_page("home")["text"] == "rolled back"
+    transaction.set_rollback(True)
+assert get_page("home")["text"] == "first"
+with transaction.atomic():
+    Page("home", "second").save()
+    print("uncommitted", flush=True)
+    while not pathlib.Path("commit").exists():
+        time.sleep(0.05)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("server", ["django"], indirect=True)
+def test_a_django_command_invalidates_only_after_its_commit_and_is_no_candidate_for_the_job(cluster, deployment, server):
+    replica, = deployment.start(server.command, count=1)
+    replica.wait_cached("first")
+    agent = cluster.grow(OURS, "shell", join=[replica.agent])
+    shell = deployment.start_beside(agent, (*servers.DJANGO_ADMIN, "shell", "-c", DJANGO_SHELL))
+    wait_until(lambda: ("uncommitted" in shell.log(), shell.log()), "the command has saved the page")
+    time.sleep(2)  # An early invalidation would arrive meanwhile, and the workers would cache the old row again.
+    replica.wait_cached("first")
+    assert "job:consumer" not in agent.members()["shell"]["tags"]
+    deployment.write("commit", "")
+    assert shell.process.wait(TIMEOUT_S) == 0
+    replica.wait_cached("second")

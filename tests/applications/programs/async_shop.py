@@ -13,12 +13,18 @@ async def save(name, text):
     shop.save(name, text)
 
 
+async def wait_while_held():
+    while (shop.DATA / "hold").exists():
+        await asyncio.sleep(0.05)
+
+
 async def consume_one():
     shop.record("begin")
     try:
         await asyncio.sleep(0.2)
     except asyncio.CancelledError:
         await asyncio.sleep(0.2)  # Cleaning up needs the event loop too.
+        await wait_while_held()
         shop.record("end")
         raise
     shop.record("end")
@@ -26,6 +32,5 @@ async def consume_one():
 
 async def send_report():
     shop.record("begin")
-    while (shop.DATA / "hold").exists():
-        await asyncio.sleep(0.05)
+    await wait_while_held()
     shop.record("end")

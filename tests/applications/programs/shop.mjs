@@ -14,6 +14,7 @@ export const save = (name, text) => writeFile(`${data}/${name}`, text);
 export async function consumeOne() {
   record("begin");
   await sleep(300);
+  while (existsSync(`${data}/hold`)) await sleep(50);
   record("end");
 }
 

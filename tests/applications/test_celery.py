@@ -1,0 +1,124 @@
+"""The manual's setups for Celery's workers and beat, with Redis as the broker."""
+
+import collections
+import contextlib
+import re
+import shlex
+import sys
+import time
+
+import pytest
+
+from agents import OURS, TIMEOUT_S, BackgroundCommand, listening, next_port, timeout_after, wait_until
+from deployment import WORKERS, hung
+from http_api import Api
+from manual import code_block
+from servers import example, require_modules, require_program
+
+pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]
+
+CELERY = (sys.executable, "-m", "celery")
+WORKER = (*CELERY, "-A", "celery_tasks", "worker", "--without-gossip", "--without-mingle")
+SCHEDULE = """
+import time
+from celery import Celery
+from celery.schedules import crontab
+from plain_shop import DATA
+
+app = Celery("shop")
+app.conf.beat_schedule = {"report": {"task": "shop.report", "schedule": crontab()}, "tick": {"task": "shop.tick", "schedule": 1}}
+
+@app.task
+def report():
+    with open(DATA / "reports", "a") as reports:
+        print(int(time.time() // 60), file=reports)
+
+@app.task
+def tick():
+    pass
+"""
+
+
+@pytest.fixture
+def celery(deployment, tmp_path):
+    """Starts the broker, and returns an application with which the test can send tasks."""
+    require_modules("celery", "redis")
+    require_program("redis-server")
+    from celery import Celery
+    port = next_port()
+    url = f"redis://127.0.0.1:{port}"
+    deployment.variables.update(CELERY_BROKER_URL=url, CELERY_RESULT_BACKEND=url)
+    with BackgroundCommand(["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""], cwd=tmp_path):
+        wait_until(lambda: listening("127.0.0.1", port), "Redis listens")
+        with Celery(broker=url, backend=url) as application:
+            yield application
+
+
+def call(celery, queue, task, *arguments, times=1):
+    results = [celery.send_task(f"celery_tasks.{task}", arguments, queue=queue) for _ in range(times)]
+    return [result.get(TIMEOUT_S) for result in results]
+
+
+def test_every_process_of_the_pool_caches_and_hears_invalidations(cluster, deployment, celery):
+    def wait_cached(queue, text):
+        served = collections.Counter()
+
+        def cached():
+            pages = call(celery, queue, "get_page", "home", times=20)
+            served.update((page["text"], page["worker"], page["load"]) for page in pages)
+            return len({worker for (seen, worker, _), times in served.items() if seen == text and times > 1}) == WORKERS, served
+        wait_until(cached, f"every process of {queue} has cached '{text}'")
+    deployment.write("celery_tasks.py", example("celery_tasks.py"))
+    deployment.write("home", "first")
+    queues = ["web-0", "web-1"]
+    for queue in queues:
+        agent = cluster.grow(OURS, queue, join=cluster.agents[:1])
+        deployment.start_beside(agent, (*WORKER, f"--concurrency={WORKERS}", f"--queues={queue}"))
+        wait_cached(queue, "first")
+    for writer, text in zip(queues, ("second", "third")):
+        call(celery, writer, "put_page", "home", text)
+        for queue in queues:
+            wait_cached(queue, text)
+
+
+def test_a_process_of_the_pool_sends_its_queued_invalidations_before_it_is_replaced(deployment, celery):
+    deployment.write("celery_tasks.py", example("celery_tasks.py"))
+    replica, = deployment.start((*WORKER, "--concurrency=1", "--max-tasks-per-child=3"), count=1)
+    with contextlib.closing(Api(replica.agent).watch("?event=invalidate:pages")) as watcher:
+        call(celery, "celery", "put_page", "home", "text")
+        assert watcher.next("user")["payload"] in ("home", "")
+        with hung(replica.agent):
+            for name in "about", "contact":  # The second invalidation has to wait for the first.
+                call(celery, "celery", "put_page", name, "text")
+            time.sleep(2.5)  # The process would have exited by now.
+        while watcher.next("user")["payload"] not in ("contact", ""):
+            pass
+
+
+@pytest.mark.parametrize("scheduler, most", [("celery.beat.Scheduler", 1), ("celery.beat.PersistentScheduler", 2)])
+def test_only_the_default_scheduler_of_beat_repeats_a_run_when_the_job_returns(cluster, deployment, celery, scheduler, most):
+    def wait_sent(replica, task, since=0, seconds=TIMEOUT_S):
+        wait_until(lambda: f"Sending due task {task}" in replica.log()[since:], f"beat has sent '{task}'", seconds)
+
+    (deployment.directory / "shop.py").rename(deployment.directory / "plain_shop.py")
+    deployment.write("shop.py", SCHEDULE)
+    deployment.write("reports", "")
+    command = code_block("schedulers.md", "celery -A").replace("celery.beat.Scheduler", scheduler)
+    options, arguments = map(shlex.split, re.fullmatch(r"\$ serf (.*) celery (-A .*)\n", command).groups())
+    beat = (OURS.path, *options, *CELERY, *arguments, "--loglevel=info", "--schedule=schedule-{port}")
+    agents = [cluster.grow(OURS, name, join=cluster.agents[:1]) for name in ("web-0", "web-1", "worker")]
+    deployment.start_beside(agents[2], (*CELERY, "-A", "shop", "worker", "--pool=solo"))
+    first = deployment.start_beside(agents[0], beat)
+    wait_sent(first, "tick", seconds=timeout_after(20))
+    second = deployment.start_beside(agents[1], beat)
+    wait_until(lambda: "job:beat" in agents[0].members()["web-1"]["tags"], "the second candidate is known")
+
+    first.agent.cli("maint", "-enable")
+    wait_sent(second, "report", seconds=timeout_after(60))
+    mark = len(first.log())
+    first.agent.cli("maint", "-disable")
+    second.agent.cli("maint", "-enable")
+    wait_sent(first, "tick", mark)
+    celery.send_task("shop.tick").get(TIMEOUT_S)  # The worker has then run everything that beat has sent.
+    minutes = (deployment.directory / "reports").read_text("utf-8").split()
+    assert max(collections.Counter(minutes).values()) == most
