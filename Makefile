@@ -2,7 +2,7 @@
 # target is a few short commands. `make help` prints the "##" comments under the "##@" headings.
 .DEFAULT_GOAL := build
 .PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart clients \
-    dist format lint test-packaging test-machines test-asan test-ci test-all release-check bench fuzz soak \
+    dist format lint test-packaging test-machines test-asan test-ci test-all release-check bench bench-lease fuzz soak \
     sim-search bed-search mutate proof screenshot coverage
 
 # On Debian and Ubuntu, the system's programs come first, because another Python in the PATH would lack the modules.
@@ -194,6 +194,13 @@ bench: ## benchmark against HashiCorp Serf, in 70 to 125 minutes: make bench ROW
 	@tools/install-node-packages --optional
 	@tools/unpack-serf
 	@bench/run $(if $(QUICK),--quick) $(if $(OUTPUT),--output $(OUTPUT)) $(ROW)
+
+bench-lease: image tutorial-image ## compare a job with a Lease on a real Kubernetes; needs root: make bench-lease ROW=cut-off RUNS=3
+	@tools/install-packages cluster test
+	@tools/install-kubernetes-tools
+	@tools/install-kubernetes
+	@tools/build-lease-scheduler
+	@$(PYTHON) tests/kubernetes/scheduling/compare.py $(if $(RUNS),--runs $(RUNS)) $(ROW)
 
 screenshot: ## capture the web UI of a real cluster for the README, as docs/web-ui.png
 	@tools/install-packages build cluster test

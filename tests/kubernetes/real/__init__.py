@@ -7,6 +7,7 @@ configuration.py   the files that these programs read
 control_groups.py  the nodes' control groups
 images.py          the container images, as the nodes import them
 namespace.py       a namespace with members, as seen through kubectl
+pod_logs.py        keeps the logs of pods that are deleted
 policies.py        enforces a namespace's NetworkPolicies
 
 A host is a process namespace with file systems in memory, so whatever a test leaves ends with it.

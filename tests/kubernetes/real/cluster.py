@@ -116,6 +116,10 @@ class KubernetesCluster:
         with open(f"/proc/{self._hosts[node].pid}/ns/net", "rb") as namespace:
             kernel.enter(namespace.fileno(), kernel.CLONE_NEWNET)
 
+    def root_of(self, host):
+        """Returns the root directory as a node or the control plane sees it."""
+        return Path(f"/proc/{self._hosts[host].pid}/root")
+
     def tasks_on(self, node):
         """Returns {container ID: PID}, as the node numbers its processes."""
         return dict(line.split()[:2] for line in self.run_on(node, "ctr", "--namespace=k8s.io", "tasks", "list").splitlines()[1:])
@@ -142,6 +146,16 @@ class KubernetesCluster:
             }}\n"""
         done = self.run("nft", "--file", "-", input=rules)
         assert done.returncode == 0, done.stderr
+
+    @contextlib.contextmanager
+    def api_server_suspended(self):
+        """Meanwhile, the API server answers no request, not even one from the control plane."""
+        [pid] = self.run_on("control-plane", "pidof", "kube-apiserver").split()
+        self.run_on("control-plane", "kill", "-STOP", pid)
+        try:
+            yield
+        finally:
+            self.run_on("control-plane", "kill", "-CONT", pid)
 
     def add_volumes(self):
         """One more on each node, for the first claims that come."""
