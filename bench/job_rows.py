@@ -1,4 +1,4 @@
-"""The rows about jobs over HTTP: a planned handover beside that of `serf run`, and the cost of waiting candidates."""
+"""The rows about jobs over HTTP: planned handovers, beside that of `serf run`, and the cost of waiting candidates."""
 
 import contextlib
 import statistics
@@ -18,6 +18,7 @@ WORKERS, JOBS = 64, 32
 POLL_SECONDS = 0.005
 QUIET_SECONDS = 5  # between two handovers
 TIMEOUT_SECONDS = 60
+STICKY_GAP_SECONDS = 0.2
 
 
 def seconds_without_runner(job: Any, successor: Agent) -> float:
@@ -66,6 +67,25 @@ def handover_rows(bench: Any, agents: list[Agent]) -> Iterator[Row]:
                      met=max(gaps) <= max(control) and statistics.median(gaps) <= statistics.median(control))
 
 
+def sticky_handover_row(bench: Any, agents: list[Agent]) -> Row:
+    """Drains the runner, as the sidecar's preStop hook does. Its member then becomes a candidate again."""
+    job, gaps = Job(bench.directory, "sticky"), []
+    with Workers() as worker:
+        for agent in agents:
+            worker(agent, [job], "sticky=true", stop_seconds=0)
+        for _ in range(2 * bench.scale.runs):
+            time.sleep(QUIET_SECONDS)
+            runner = job.wait_runner(agents)
+            successor = job.owner([agent for agent in agents if agent is not runner])
+            # The command runs in the background, so that the handover cannot begin unobserved.
+            with BackgroundCommand([runner.program.path, "maint", f"-rpc-addr={runner.rpc_address}", "-enable"],
+                                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+                gaps.append(seconds_without_runner(job, successor))
+            runner.cli("maint", "-disable")
+    assert not job.overlaps(), f"{job.key} ran twice"
+    return median_row("planned handover of a sticky job: time without a runner", gaps, unit="s", limit=STICKY_GAP_SECONDS)
+
+
 def candidate_rows(bench: Any, agent: Agent) -> Iterator[Row]:
     """The sockets' buffers hold the heartbeats of the whole measurement, so the clients need not read them."""
     seconds = bench.scale.idle_seconds / 2
@@ -91,4 +111,5 @@ def job_rows(bench: Any) -> Iterator[Row]:
         wait_until(lambda: all(listening(agent.host, agent.rpc_port) for agent in cluster.agents),
                    "all agents listen for clients")
         yield from handover_rows(bench, cluster.agents)
+        yield sticky_handover_row(bench, cluster.agents)
         yield from candidate_rows(bench, cluster.agents[0])
