@@ -151,11 +151,11 @@ func (c *candidate) explain(err error) *refusal {
 	if refused.Code != "not-found" && !strings.HasPrefix(refused.Message, `unknown parameter "sticky"`) {
 		return refused
 	}
-	needs := "jobs need cserf 0.14.0"
+	jobs, version := "jobs", "0.14.0"
 	if c.options.Sticky {
-		needs = "sticky jobs need cserf 0.15.0"
+		jobs, version = "sticky jobs", "0.15.0"
 	}
-	return &refusal{Code: "agent-too-old", Message: needs + " or later; upgrade the agent"}
+	return &refusal{Code: "agent-too-old", Message: fmt.Sprintf("%s need cserf %s or later; upgrade the agent", jobs, version)}
 }
 
 // standOnce is a candidate for the life of one connection, which has at most one run.
