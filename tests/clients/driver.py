@@ -1,5 +1,6 @@
 """An application with the Python client, which client_apps.py controls. driver.mjs has the same commands."""
 
+import asyncio
 import dataclasses
 import json
 import os
@@ -91,6 +92,9 @@ class Commands:
 
     def ask(name, payload, options):
         return {response.member: response.error or response.text for response in cluster.ask(name, payload, **options)}
+
+    def aask(name, payload, options):
+        asyncio.run(cluster.aask(name, payload, **options))
 
     def peers(options, keys=()):
         peers = cluster.peers(**options)

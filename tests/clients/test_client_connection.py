@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from agents import OURS, TIMEOUT_S, next_host
-from client_apps import ClientError, client_environment, run_script
+from client_apps import ClientError, client_environment, restart, run_script
 from previous import COMMIT, previous_release
 
 RELEASE_0_13, RELEASE_0_14 = "de4d365", "c56f87c"
@@ -162,10 +162,13 @@ def test_an_older_agent_supports_everything_but_jobs(apps, language, cluster, co
 
 
 @pytest.mark.parametrize("commit", [release(RELEASE_0_14)], ids=["0.14.0"])
-def test_a_sticky_job_names_the_version_that_it_needs(apps, language, cluster, commit):
+def test_a_sticky_job_names_the_version_that_it_needs_and_starts_after_the_upgrade(apps, language, cluster, commit):
     old = cluster.agent(previous_release(commit), "web-1")
     app = apps.start(language, old)
     app.job(sticky=True)
     app.job("shard")
     app.wait_status(jobs={"scheduler": "agent-too-old", "shard": True})
     assert app.log().count("sticky jobs need cserf 0.15.0") == 1
+    old.kill()
+    restart(old)
+    app.wait_status(jobs={"scheduler": True, "shard": True})

@@ -1,11 +1,17 @@
 """What each language's tools expect of a library: types, representations, disposal, causes and fake timers."""
 
+import ast
 import json
+import re
 import shutil
 import subprocess
+import sys
+import textwrap
 
-from agents import REPOSITORY, next_host
-from client_apps import HERE, run_script
+import pytest
+
+from agents import REPOSITORY, TIMEOUT_S, next_host, wait_until
+from client_apps import HERE, client_environment, run_script
 from node_packages import NODE_MODULES, link_node_packages
 
 
@@ -22,6 +28,15 @@ def test_python_has_a_version_and_useful_representations_without_the_token(agent
     assert output == [json.loads((REPOSITORY / "clients/node/package.json").read_text("utf-8"))["version"],
                       f"<cserf.Cluster 'web-1' at {agent.rpc_address} usable>", "<cserf.Cache 'pages' active>",
                       "<cserf.Job 'report' standby: unselected>", "<cserf.Peers usable, 1 of 1 available>"]
+
+
+def test_the_python_client_has_no_syntax_or_annotation_that_version_3_9_would_refuse():
+    modules = sorted((REPOSITORY / "clients/python/cserf").glob("_[a-z]*.py"))
+    assert modules
+    for module in modules:
+        source = module.read_text("utf-8")
+        ast.parse(source, feature_version=(3, 9))
+        assert "\nfrom __future__ import annotations\n" in source, module
 
 
 def test_a_strict_typescript_application_compiles_and_disposes_of_its_cluster(tmp_path):
@@ -119,3 +134,47 @@ def test_a_logger_gets_warnings_and_routine_messages_but_the_console_only_warnin
     """)
     assert output == ["warn", "info"]
     assert log.startswith('cserf: Ignoring "sticky"') and len(log.splitlines()) == 1
+
+
+def first_example(place):
+    if place == "help":
+        source = (REPOSITORY / "clients/python/cserf/__init__.py").read_text("utf-8")
+        imports = first_example("python").partition("def ")[0]
+        return imports + textwrap.dedent(re.search(r"(?ms)^    def .*?\n(?=\S)", source)[0])
+    return re.search(r"(?ms)^```\w+\n(.*?)^```", (REPOSITORY / f"clients/{place}/README.md").read_text("utf-8"))[1]
+
+
+@pytest.mark.parametrize("place", ["python", "help", "node"])
+def test_the_first_example_of_a_package_waits_for_its_running_task(agent, tmp_path, place):
+    """The test shortens the schedule, and the stop timeout that a new agent waits for."""
+    source = first_example(place).replace('minute="*/5"', 'second="*"').replace("*/5 * * * *", "* * * * * *")
+    source = source.replace("stop_timeout=20", "stop_timeout=4").replace("20_000", "4_000")
+    if place == "node":
+        link_node_packages(tmp_path, "lru-cache", "node-cron")
+        (tmp_path / "shop.mjs").write_text("""
+            export const renderHome = () => "home";
+            export async function sendReport() {
+              console.log("began");
+              await new Promise((resolve) => setTimeout(resolve, 500));
+              console.log("ended");
+            }""", "utf-8")
+        command = ["node", "--input-type=module", "-e", source]
+    else:
+        (tmp_path / "shop.py").write_text(textwrap.dedent("""
+            import time
+            render_home = str
+            def send_report():
+                print("began")
+                time.sleep(0.5)
+                print("ended")
+            """), "utf-8")
+        serve = "import signal, sys, time\nsignal.signal(signal.SIGTERM, lambda *_: sys.exit())\ntime.sleep(600)"
+        command = [sys.executable, "-u", "-c", source + serve]
+    output = tmp_path / "output"
+    with output.open("w") as file:
+        process = subprocess.Popen(command, cwd=tmp_path, env=client_environment(agent), stdout=file)
+    agent.cluster.cleanup.callback(process.kill)
+    wait_until(lambda: "began" in output.read_text("utf-8"), "a task begins")
+    process.terminate()
+    assert process.wait(TIMEOUT_S) == 0
+    assert output.read_text("utf-8").split()[-2:] == ["began", "ended"]

@@ -23,6 +23,12 @@ def test_events_and_queries_cross_languages(apps, language, agent, neighbor):
     assert sender("ask", name, "", {"tags": {"role": "db"}}) == {}
 
 
+def test_a_query_can_outlast_the_time_after_which_a_silent_agent_counts_as_hung(apps, language, agent):
+    app = apps.start(language, agent)
+    app("subscribe", "size")
+    assert app("ask", "size", "", {"timeout": 6}) == {"web-1": "timeout"}
+
+
 def test_changing_subscriptions_neither_loses_nor_repeats_events(apps, language, agent):
     app, api = apps.start(language, agent), Api(agent)
     app("subscribe", "steady")

@@ -122,7 +122,7 @@ def test_the_connection_stays_open_until_the_work_has_stopped(apps, app, agent, 
         job.beating = False
     else:
         app("close")
-    app.wait_log("has not stopped within")
+    app.wait_log({"python": "within its stop_timeout of 1 s", "node": "has not stopped within 1000 ms"}[app.language])
     assert job.is_open() and agent.requests["job"].empty()
     job.beating = False
     app("open_gate")
@@ -235,11 +235,12 @@ def test_a_job_without_a_runner_warns_once_for_each_reason_and_episode(apps, app
 
 def test_every_option_of_a_query_and_of_a_list_of_peers_reaches_the_agent(app, agent):
     agent.next("watch")
-    app.begin("ask", "size", "all", {"service": "web", "tags": {"zone": "a"}, "nodes": ["web-1", "web-2"], "timeout": 7})
-    query = agent.next("query")
-    assert query.parameters() == {"service": ["web"], "tag": ["zone=a"], "node": ["web-1", "web-2"], "timeout": ["7000ms"]}
-    assert query.respond() == "all"
-    app.finish()
+    for command in {"python": ["ask", "aask"], "node": ["ask"]}[app.language]:
+        app.begin(command, "size", "all", {"service": "web", "tags": {"zone": "a"}, "nodes": ["web-1", "web-2"], "timeout": 7})
+        query = agent.next("query")
+        assert query.parameters() == {"service": ["web"], "tag": ["zone=a"], "node": ["web-1", "web-2"], "timeout": ["7000ms"]}
+        assert query.respond() == "all"
+        app.finish()
     app("peers", {"service": "web", "tags": {"zone": "a"}})
     assert agent.filters == [{"event": ["cserf:none"], "service": ["web"], "tag": ["zone=a"]}]
 

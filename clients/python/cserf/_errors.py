@@ -1,5 +1,7 @@
 """The client's exceptions."""
 
+from __future__ import annotations
+
 
 class CserfError(Exception):
     """A request has failed. `code` is an error code of the agent's HTTP API, or one of these:

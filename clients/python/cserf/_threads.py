@@ -11,7 +11,7 @@ import os
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
-from concurrent.futures import Future, wait
+from concurrent.futures import Future, InvalidStateError, wait
 from typing import Any
 
 
@@ -71,15 +71,17 @@ def on_client_thread() -> bool:
 
 
 class StopSignal(threading.Event):
-    """An Event that a coroutine can wait for too: setting it cancels `future`."""
+    """An Event that a coroutine can wait for too: setting it completes `future`."""
 
     def __init__(self) -> None:
         super().__init__()
         self.future: Future[None] = Future()
+        self.future.set_running_or_notify_cancel()  # From now on, a coroutine cannot cancel it.
 
     def set(self) -> None:
         super().set()
-        self.future.cancel()
+        with contextlib.suppress(InvalidStateError):  # It was set before.
+            self.future.set_result(None)
 
 
 class OwnLoop:
@@ -161,6 +163,7 @@ async def _await_until(awaitable: Awaitable[object], stopping: StopSignal) -> ob
     if not stopping.is_set():
         stopped: asyncio.Future[Any] = asyncio.wrap_future(stopping.future)
         await asyncio.wait([task, stopped], return_when=asyncio.FIRST_COMPLETED)
+        stopped.cancel()  # Otherwise, a later signal would call into a loop that has been closed.
     if task.cancelled() and not stopping.is_set():
         raise RuntimeError("the function raised CancelledError, although it was not told to stop")
     task.cancel()
