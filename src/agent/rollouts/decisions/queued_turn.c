@@ -53,10 +53,13 @@ void participant_scripts_due(struct participant *participant, uint64_t now, cons
 
 void queued_turn_confirm(struct service_turns *turns, const struct turn_request *poll)
 {
-    if (!turns->is_queued || poll->rollout != turns->record.owner ||
-        poll->rank < turns->record.rank || turns->participant->now >= turns->expires_at)
+    if (!turns->is_queued || poll->rollout != turns->record.owner)
         return;
+    /* Even a poll that is outranked or late gets the report "queued". Its rollout may end on that, and
+     * list the instance as untouched. */
     turns->needs_poll = true;
+    if (poll->rank < turns->record.rank || turns->participant->now >= turns->expires_at)
+        return;
     turns->withdrawal_due = turns->participant->now + TURN_BUSY_NS;
     if (!turn_has_undecided_scripts(turns))
         queued_turn_withdraw(turns); /* A reload or a full queue has dropped it. */

@@ -338,6 +338,19 @@ TEST_F(a_queued_turn_is_withdrawn_if_its_rollout_stops_polling, set_up, tear_dow
     assert_string_equal(web.release.installed.version, "v1");
 }
 
+TEST_F(a_queued_turn_never_starts_once_its_displaced_rollout_has_seen_it_queued, set_up, tear_down)
+{
+    start(&web, DEPLOY);
+    poll_site(&web, LATER_DEPLOY);
+    assert_true(poll_site(&web, DEPLOY).queued);
+    reach_scripts(&web);
+    assert_true(poll_site(&web, DEPLOY).queued);
+    assert_null(web.saving);
+    fire_timer();
+    assert_int_equal(web.effects[TURN_EFFECT_REFUSE], 1);
+    assert_string_equal(web.release.installed.version, "v1");
+}
+
 TEST_F(a_turn_behind_a_catch_up_starts_with_the_next_poll_once_it_is_due, set_up, tear_down)
 {
     run_scripts(&api, CATCH_UP);
