@@ -245,6 +245,9 @@ void world_agent_receive(struct machine *machine, const struct packet *packet);
 /* The work of machine_start_handler has ended. */
 void world_agent_finish_handler(struct machine *machine, bool has_failed, bool keeps_drain);
 
+/* A graceful exit, which finishes the write of the versions file as deployed_versions_fini does. */
+void world_agent_leave(struct machine *machine);
+
 /* As `serf maint -service=web -enable` or `-disable`. */
 void world_agent_set_maintenance(struct machine *machine, bool enable);
 

@@ -3,7 +3,8 @@
  *
  * A *routine* scenario has only what a deploy must tolerate, so its deploys have to succeed. The others
  * add bad releases, overlapping deploys and faults. To search further, set ROLLOUT_SEEDS to the number
- * of scenarios. ROLLOUT_SEED runs a single one, and prints what happens in it. */
+ * of scenarios, and ROLLOUT_SEED to the first seed. ROLLOUT_SEED alone runs a single scenario, and prints
+ * what happens in it. */
 #include "deploy_promises.h"
 #include "unit_test.h"
 
@@ -208,7 +209,7 @@ static bool restart_agent(struct scenario *scenario, struct machine *machine)
         return false;
     if (has_had_turn)
         deploy->has_met_restart = true;
-    machine->has_left = true;
+    world_agent_leave(machine);
     schedule_of(scenario, machine)->agent_returns_at = within(scenario, 2) + SECONDS(3);
     return true;
 }
@@ -602,21 +603,28 @@ static bool run_scenario(uint64_t seed, FILE *trace, size_t *tested)
 
 TEST(deploys_and_catch_ups_keep_their_promises)
 {
-    const char *wanted = getenv("ROLLOUT_SEEDS"), *single = getenv("ROLLOUT_SEED");
+    const char *wanted = getenv("ROLLOUT_SEEDS"), *start = getenv("ROLLOUT_SEED");
+    uint64_t first = start ? strtoull(start, NULL, 10) : 1;
     uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : SEEDS;
     size_t tested[PROMISES] = {0}, violations = 0;
-    if (single) {
-        assert_true(run_scenario(strtoull(single, NULL, 10), stderr, tested));
+    if (start && !wanted) {
+        assert_true(run_scenario(first, stderr, tested));
         return;
     }
-    for (uint64_t seed = 1; seed <= seeds; seed++)
-        violations += !run_scenario(seed, NULL, tested);
+    for (uint64_t i = 0; i < seeds; i++)
+        violations += !run_scenario(first + i, NULL, tested);
     print_message("Of %" PRIu64 " scenarios, these put each promise to the test:\n", seeds);
     for (size_t i = 0; i < PROMISES; i++)
         print_message("%7zu  %s\n", tested[i], promise_texts[i]);
     assert_int_equal(violations, 0);
-    for (size_t i = 0; i < PROMISES; i++)
+    for (size_t i = 0; i < PROMISES && !start; i++)
         assert_true(tested[i] > 0); /* or the scenarios have lost their faults */
+}
+
+TEST(a_deploy_survives_a_graceful_restart_of_an_agent_that_is_still_saving_its_version)
+{
+    size_t tested[PROMISES] = {0};
+    assert_true(run_scenario(5002971, NULL, tested));
 }
 
 /* Few random scenarios get this far. */

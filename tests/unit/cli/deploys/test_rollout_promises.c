@@ -1,5 +1,6 @@
 /* Checks the promises of rollout.h in thousands of random scenarios, and that a good release is not
- * stopped needlessly. To search further, set ROLLOUT_SEEDS to the number of scenarios. */
+ * stopped needlessly. To search further, set ROLLOUT_SEEDS to the number of scenarios, and
+ * ROLLOUT_SEED to the first seed. ROLLOUT_SEED alone runs a single scenario. */
 #include "rollout_world.h"
 #include "unit_test.h"
 
@@ -310,7 +311,8 @@ static void run_scenario(uint64_t seed, size_t *endings)
         require(world->now < SECONDS(2000), "a rollout ends");
     }
     if (violation)
-        print_error("seed %" PRIu64 " breaks \"%s\" (releases %d and %d, statuses %d and %d, rival "
+        print_error("ROLLOUT_SEED=%" PRIu64
+                    " breaks \"%s\" (releases %d and %d, statuses %d and %d, rival "
                     "%d, incident %d, loss %u%%)\n",
                     seed, violation, first->release, second->release, first->rollout.status,
                     second->rollout.status, scenario.rival, scenario.incident, world->loss_percent);
@@ -324,15 +326,18 @@ TEST(promises_hold_under_random_faults)
         ROLLOUT_AGENT_RESTARTED, ROLLOUT_NOT_RECOVERED,  ROLLOUT_FAILED_LATER,
         ROLLOUT_DOWN_LATER,      ROLLOUT_REBOOTED_LATER, ROLLOUT_RESTARTED_LATER,
         ROLLOUT_DEPARTED,        ROLLOUT_TOO_FEW_HEALTHY};
-    const char *wanted = getenv("ROLLOUT_SEEDS");
-    uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : SEEDS;
+    const char *wanted = getenv("ROLLOUT_SEEDS"), *start = getenv("ROLLOUT_SEED");
+    uint64_t first = start ? strtoull(start, NULL, 10) : 1;
+    uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : start ? 1 : SEEDS;
     size_t endings[ROLLOUT_DEPARTED + 1] = {0}, violations = 0;
-    for (uint64_t seed = 1; seed <= seeds; seed++) {
+    for (uint64_t i = 0; i < seeds; i++) {
         violation = NULL;
-        run_scenario(seed, endings);
+        run_scenario(first + i, endings);
         violations += violation != NULL;
     }
     assert_int_equal(violations, 0);
+    if (start)
+        return;
     assert_true(full_batches > 0 && tight_turns > 0);
     for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
         assert_true(endings[expected[i]] > 0); /* or the scenarios have lost their faults */

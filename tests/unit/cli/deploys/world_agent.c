@@ -544,6 +544,13 @@ void world_agent_step(struct machine *machine)
     publish_state(machine);
 }
 
+void world_agent_leave(struct machine *machine)
+{
+    machine->has_left = true;
+    for (size_t i = 0; i < SERVICES && machine->agent.saved_at; i++)
+        machine->disk[i] = machine->agent.releases[i].installed;
+}
+
 struct turn_record *world_agent_record(struct machine *machine)
 {
     return &participant_find_turns(&machine->agent.participant, span_text(service_names[WEB]))
