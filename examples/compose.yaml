@@ -34,10 +34,20 @@ services:
       SERF_AGENT_FAILOVER_TIME: 500ms
 
   # Rewrites the configuration when the members change, and signals HAProxy (PID 1 of the balancer) to reload it.
+  # HAProxy ignores SIGUSR2 while it is starting or reloading. So the command waits until HAProxy catches that signal, and
+  # then repeats it until there is a new worker.
   render:
     image: cserf:0.15.0
     user: root
-    command: [serf, render, "-run=kill -USR2 1", /haproxy.cfg.tmpl, /shared/haproxy.cfg]
+    command:
+      - serf
+      - render
+      - |
+        -run=until grep -Eq '^SigCgt:.{14}[89a-f]' /proc/1/status; do sleep 1; done
+        pidof haproxy | tr ' ' '\n' >/tmp/before
+        until pidof haproxy | tr ' ' '\n' | grep -qvxFf /tmp/before; do kill -USR2 1; sleep 1; done
+      - /haproxy.cfg.tmpl
+      - /shared/haproxy.cfg
     network_mode: service:agent
     pid: service:balancer
     restart: on-failure
