@@ -71,13 +71,27 @@ TEST_F(a_seed_node_whose_other_seeds_are_down_is_isolated_until_it_meets_a_membe
     assert_int_equal(state_after(host, 15), MEMBER_LIST_ISOLATED);
     search(host, "nobody.example", NULL);
     assert_int_equal(state_after(host, 300), MEMBER_LIST_ISOLATED);
-    search(host, "10.0.0.1", NULL);
+    search(host, "10.0.0.1", "10.0.0.3");
     assert_int_equal(state_after(host, 300), MEMBER_LIST_ISOLATED);
     struct host *peer = network_start(network, 1, "b", NULL);
     search(peer, "10.0.0.1", NULL);
     assert_int_equal(state_after(host, 5), MEMBER_LIST_USABLE);
     host_leave(network, peer);
     assert_int_equal(state_after(host, 100), MEMBER_LIST_USABLE);
+}
+
+TEST_F(an_isolated_seed_node_trusts_its_list_once_dns_lists_only_itself, begin, end)
+{
+    struct host *host = network_start(network, 0, "a", NULL);
+    struct endpoint records[2] = {host->endpoint};
+    assert_true(endpoint_from_text(&records[1], "10.0.0.9", host->endpoint.port));
+    network->stale_names = records;
+    network->stale_name_count = 2;
+    search(host, "headless", NULL);
+    assert_int_equal(state_after(host, 600), MEMBER_LIST_ISOLATED);
+    network->stale_name_count = 1;
+    assert_int_equal(state_after(host, 33),
+                     MEMBER_LIST_USABLE); /* a retry interval and two checks */
 }
 
 TEST_F(a_seed_node_that_hangs_or_does_not_resolve_counts_as_down, begin, end)

@@ -12,7 +12,8 @@
  * Waiting for the others forever would turn the loss of one machine into an outage. So after
  * LIST_TRUST_WAIT_NS, a member that the others would come to, because it is a seed node or has no
  * seeds, counts as isolated. Any other keeps waiting, and so does one that a seed node refuses: its
- * cluster may well be running without it. */
+ * cluster may well be running without it. If the seed addresses later lead only to the member itself,
+ * it is the first member, just as if it had started then. */
 #ifndef SERF_LIST_TRUST_H
 #define SERF_LIST_TRUST_H
 

@@ -410,6 +410,9 @@ static void attempt_ended(struct serf *serf, const struct join *join)
         record_failure(serf, join);
     state->self_only_attempts = only_self ? state->self_only_attempts + 1 : 0;
     list_trust_attempt_ended(serf, join);
+    /* The other addresses have just disappeared. Confirming that must not take minutes of backoff. */
+    if (only_self && serf->list_trust.seeds_are_down)
+        schedule(serf, half_jittered(serf, check_delay));
     if (join->peers > 0 || join->reached == 0)
         state->quiet_until = 0;
     if (join->reached > 0) {
