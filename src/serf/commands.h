@@ -26,6 +26,7 @@ enum leave_stage {
     LEAVE_INTENT,    /* the leave intent is being gossiped */
     LEAVE_DEPARTURE, /* the SWIM layer is announcing the departure */
     LEAVE_PROPAGATE, /* the last messages are still in flight */
+    LEAVE_EVENTS,    /* before all of these: local events are waiting for the cluster's clock */
 };
 
 struct command {
@@ -36,6 +37,7 @@ struct command {
     struct atom *message;  /* the broadcast that the command waits for (reference held), or NULL */
     uint64_t linger;       /* nanoseconds between the end of that broadcast and the timer */
     uint64_t serves_until; /* the end of a shutdown's wait for peers that are fetching events */
+    uint64_t holds_until;  /* the end of its wait for local events that are held, or 0 */
 
     struct polled_event *event; /* for COMMAND_USER_EVENT; receipt_polling.c owns it */
 };

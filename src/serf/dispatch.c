@@ -64,7 +64,7 @@ static void receive_user_event(struct serf *serf, const struct endpoint *from, s
     if (is_logged)
         outbox_log_about(&serf->core.outbox, LOG_LEVEL_DEBUG,
                          "serf: messageUserEventType: ", event.name);
-    if (handle_user_event(serf, &event))
+    if (user_event_receive(serf, &event))
         overlay_broadcast(serf, &serf->queues.events, message, false);
 }
 
@@ -181,7 +181,8 @@ static void member_joined(struct serf *serf, uint32_t member, struct atom *ident
     intents_member_joined(serf, member);
     collectors_member_joined(serf, member);
     direct_query_announce_clock(serf);
-    unsent_events_member_joined(serf);
+    clock_wait_members_changed(serf);
+    unsent_events_review(serf);
 }
 
 static void member_departed(struct serf *serf, uint32_t member, struct atom *identity)
@@ -191,6 +192,7 @@ static void member_departed(struct serf *serf, uint32_t member, struct atom *ide
         event_server_release(serf, member_name(&serf->core.table, member));
         members_handle_leave(serf, member, identity);
     }
+    clock_wait_members_changed(serf);
     leave_peer_gone(serf);
     collectors_end_complete(serf);
 }
@@ -337,6 +339,9 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         break;
     case TIMER_EVENT_GAP:
         event_gaps_fetch_timer(serf);
+        break;
+    case TIMER_CLOCK_WAIT:
+        unsent_events_timer(serf);
         break;
     case TIMER_EVENT_AUDIT:
         event_gaps_audit_timer(serf);

@@ -10,6 +10,7 @@
 enum {
     LEAVE_PARTS = 20,
     LEAVE_PARTS_BROADCAST = 8, /* once for the intent, and once for the departure */
+    LEAVE_PARTS_EVENTS = 6,    /* of the intent's share, if local events are held */
     LEAVE_PARTS_PAUSE = 1,
     LEAVE_PARTS_PROPAGATE = 2,
     LEAVE_PARTS_SERVE = 18, /* counted from the start of the leave */
@@ -59,8 +60,9 @@ static bool broadcast_intent(struct serf *serf, struct command *command,
     uint64_t timeout = serf->config.broadcast_timeout;
     if (sufficient_wait(serf) < timeout)
         timeout = sufficient_wait(serf);
+    uint32_t parts = LEAVE_PARTS_BROADCAST - (command->holds_until > 0 ? LEAVE_PARTS_EVENTS : 0);
     if (command->kind == COMMAND_LEAVE)
-        timeout = stage_timeout(serf, timeout, LEAVE_PARTS_BROADCAST);
+        timeout = stage_timeout(serf, timeout, parts);
     timer_set(&serf->core.timers, &command->timer, serf->core.now + timeout);
     return true;
 }
@@ -70,6 +72,25 @@ static bool broadcast_intent(struct serf *serf, struct command *command,
 static bool has_peers(const struct serf *serf)
 {
     return core_other_live_count(&serf->core) > 0 || serf->joins.first != NULL;
+}
+
+/* Sets the command's timer and returns true if local events are waiting for the cluster's clock. If
+ * they were sent now, they might reach only other newcomers. */
+static bool keep_holding(struct serf *serf, struct command *command)
+{
+    if (!unsent_events_await_clock(serf))
+        return false;
+    if (command->holds_until == 0)
+        command->holds_until = serf->core.now + stage_timeout(serf, UINT64_MAX, LEAVE_PARTS_EVENTS);
+    uint64_t next_check = serf->core.now + serve_check_interval;
+    return next_check < command->holds_until &&
+           timer_set(&serf->core.timers, &command->timer, next_check);
+}
+
+static void release_held_events(struct serf *serf)
+{
+    clock_wait_end(serf);
+    unsent_events_review(serf);
 }
 
 /* --- leave --- */
@@ -116,20 +137,9 @@ void leave_peer_gone(struct serf *serf)
         leave_broadcast_done(serf, false);
 }
 
-uint32_t leave_start(struct serf *serf)
+static void announce_intent(struct serf *serf, struct command *command)
 {
-    uint32_t id;
-    if (serf->state == SERF_LEFT) {
-        id = command_next_id(serf);
-        command_done(serf, id, true, 0, NULL);
-        return id;
-    }
-    if (serf->state == SERF_LEAVING)
-        return command_refuse(serf, "Leave already in progress");
-    struct command *command = command_new(serf, COMMAND_LEAVE);
-    if (!command)
-        return command_refuse_new(serf);
-    id = command->id;
+    release_held_events(serf);
     /* Flush first: nothing is recorded as delivered once the state has changed. */
     event_coalescing_flush(serf);
     serf->state = SERF_LEAVING;
@@ -140,8 +150,7 @@ uint32_t leave_start(struct serf *serf)
     joins_stop(serf);
     leases_leave(serf);
     swim_prepare_leave(serf->swim);
-    serf->commands.leave = command;
-    command->serves_until = serf->core.now + stage_timeout(serf, UINT64_MAX, LEAVE_PARTS_SERVE);
+    command->leave_stage = LEAVE_INTENT;
     /* The departure follows the intent after a gossip interval, so that no peer receives them in
      * the wrong order. */
     command->linger = stage_timeout(serf, serf->config.swim.gossip_interval, LEAVE_PARTS_PAUSE);
@@ -153,6 +162,26 @@ uint32_t leave_start(struct serf *serf)
     intents_handle_leave(serf, &intent);
     if (!has_peers(serf) || !broadcast_intent(serf, command, &intent))
         announce_departure(serf, command);
+}
+
+uint32_t leave_start(struct serf *serf)
+{
+    uint32_t id;
+    if (serf->state == SERF_LEFT) {
+        id = command_next_id(serf);
+        command_done(serf, id, true, 0, NULL);
+        return id;
+    }
+    if (serf->commands.leave)
+        return command_refuse(serf, "Leave already in progress");
+    struct command *command = command_new(serf, COMMAND_LEAVE);
+    if (!command)
+        return command_refuse_new(serf);
+    id = command->id;
+    serf->commands.leave = command;
+    command->leave_stage = LEAVE_EVENTS;
+    command->serves_until = serf->core.now + stage_timeout(serf, UINT64_MAX, LEAVE_PARTS_SERVE);
+    leave_timer(serf, command);
     return id;
 }
 
@@ -177,6 +206,11 @@ static bool keep_serving(struct serf *serf, struct command *command)
 void leave_timer(struct serf *serf, struct command *command)
 {
     assert(command == serf->commands.leave);
+    if (command->leave_stage == LEAVE_EVENTS) {
+        if (!keep_holding(serf, command))
+            announce_intent(serf, command);
+        return;
+    }
     assert(serf->state == SERF_LEAVING);
     if (command->leave_stage == LEAVE_INTENT) {
         if (intent_timed_out(serf, command))
@@ -188,6 +222,7 @@ void leave_timer(struct serf *serf, struct command *command)
         return;
     serf->state = SERF_LEFT;
     flush_events(serf);
+    event_gaps_report_now(serf);
     record_clock(serf);
     command_end(serf, command, true, NULL);
 }
@@ -196,14 +231,17 @@ void leave_timer(struct serf *serf, struct command *command)
 
 static void finish_stop(struct serf *serf)
 {
+    release_held_events(serf);
     flush_events(serf);
+    event_gaps_report_now(serf);
     /* Events that arrive from now on stay unfinished, so the next instance delivers them. */
     serf->recorder.ended = true;
 }
 
 uint32_t stop_start(struct serf *serf)
 {
-    struct command *command = event_server_is_needed(serf) ? command_new(serf, COMMAND_STOP) : NULL;
+    bool must_wait = event_server_is_needed(serf) || unsent_events_await_clock(serf);
+    struct command *command = must_wait ? command_new(serf, COMMAND_STOP) : NULL;
     uint32_t id = command ? command->id : command_next_id(serf);
     serf->server.stopping = true;
     if (!command) {
@@ -211,7 +249,9 @@ uint32_t stop_start(struct serf *serf)
         command_done(serf, id, true, 0, NULL);
         return id;
     }
-    serf_log(serf, LOG_LEVEL_INFO, "serf: Waiting for members that are fetching past user events");
+    if (event_server_is_needed(serf))
+        serf_log(serf, LOG_LEVEL_INFO,
+                 "serf: Waiting for members that are fetching past user events");
     flush_events(serf); /* so that the wait takes no time from their handlers */
     command->serves_until = serf->core.now + stage_timeout(serf, UINT64_MAX, LEAVE_PARTS_SERVE);
     stop_timer(serf, command);
@@ -221,7 +261,7 @@ uint32_t stop_start(struct serf *serf)
 void stop_timer(struct serf *serf, struct command *command)
 {
     assert(command->kind == COMMAND_STOP);
-    if (keep_serving(serf, command))
+    if (keep_holding(serf, command) || keep_serving(serf, command))
         return;
     finish_stop(serf);
     command_end(serf, command, true, NULL);

@@ -4,6 +4,7 @@
  * others will list it as left and not as failed. Then the SWIM layer announces the departure.
  * Finally the member waits briefly for those messages to arrive, and for peers that are fetching
  * its user events, because in a rollout it may be their last holder. A stop has only that last wait.
+ * Both first wait for local events that a newcomer is still holding (clock_wait.h).
  * A force-leave only gossips an intent on behalf of another member. */
 #ifndef SERF_LEAVE_H
 #define SERF_LEAVE_H

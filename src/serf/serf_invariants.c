@@ -40,7 +40,8 @@ static void check_local_member(const struct serf *serf)
     const struct member_record *self = member_at(&serf->core.table, serf->core.self);
     assert(self->identity && self->in_serf);
     assert(serf->state != SERF_ALIVE || self->status == STATUS_ALIVE);
-    assert((serf->state == SERF_LEAVING) == (serf->commands.leave != NULL));
+    const struct command *leave = serf->commands.leave;
+    assert((serf->state == SERF_LEAVING) == (leave && leave->leave_stage != LEAVE_EVENTS));
     assert(serf->commands.by_id.count <= COMMANDS_MAX);
 }
 
@@ -117,7 +118,8 @@ static void check_joins(const struct serf *serf)
     assert(joins == serf->joins.count && joins <= JOINS_MAX);
     assert(streams == serf->joins.streams.count);
     assert(lookups == serf->joins.resolutions.count);
-    assert(automatic == serf->retry_join.in_flight && automatic <= ATTEMPTS_AT_ONCE_MAX);
+    assert(automatic == serf->retry_join.in_flight + serf->clock_wait.is_checking);
+    assert(serf->retry_join.in_flight <= ATTEMPTS_AT_ONCE_MAX);
     assert((serf->retry_join.phase != RETRY_JOIN_OFF) == timer_armed(&serf->retry_join.timer));
     assert(serf->state == SERF_ALIVE || serf->retry_join.phase == RETRY_JOIN_OFF);
 }

@@ -426,6 +426,22 @@ static void assert_all_accounted_for(struct network *network, uint32_t sent)
     }
 }
 
+TEST(graceful_stop_reports_a_gap_that_has_just_been_found)
+{
+    for (int leaves = 0; leaves < 2; leaves++) {
+        struct network *network = cluster(2, NULL);
+        struct host *host = &network->hosts[1];
+        host_hears(network, host,
+                   &(struct user_event_message){.ltime = 5000, .name = span_text("late")});
+        assert_int_equal(host->events_missed, 0);
+        (leaves ? serf_leave : serf_flush_events)(host->serf, network->now);
+        host_drain(network, host);
+        network_run(network, SECONDS(2));
+        assert_true(host->events_missed > 0);
+        network_free(network);
+    }
+}
+
 TEST(side_that_is_more_than_a_window_ahead_reports_the_events_of_the_other)
 {
     /* One event, some within the window, and more than a window on both sides. */

@@ -248,6 +248,8 @@ static struct host *host_at(struct network *network, const struct endpoint *endp
             return &network->hosts[i];
     if (!endpoint_equal(endpoint, &network->service) || network->service_down)
         return NULL;
+    if (network->service_target)
+        return network->service_target;
     uint32_t running[HOSTS_MAX];
     uint32_t count = 0;
     for (uint32_t i = 0; i < network->host_count; i++)

@@ -58,11 +58,12 @@ struct network {
     struct host hosts[HOSTS_MAX];
     uint32_t host_count;
     struct link_rule links[HOSTS_MAX][HOSTS_MAX];
-    double packet_loss;      /* 0 to 1, on every link */
-    uint64_t delay;          /* minimum one-way latency; jitter adds up to as much again */
-    struct endpoint service; /* routes to a random running host */
-    bool rejoin_after_leave; /* Restarted members ignore a "leave" in their snapshot. */
-    bool service_down;       /* The service address refuses all connections. */
+    double packet_loss;          /* 0 to 1, on every link */
+    uint64_t delay;              /* minimum one-way latency; jitter adds up to as much again */
+    struct endpoint service;     /* routes to a random running host */
+    struct host *service_target; /* or to this one, if it is not NULL */
+    bool rejoin_after_leave;     /* Restarted members ignore a "leave" in their snapshot. */
+    bool service_down;           /* The service address refuses all connections. */
     /* If not NULL, what "headless" resolves to instead of all running hosts. */
     const struct endpoint *stale_names;
     size_t stale_name_count;

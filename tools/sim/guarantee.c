@@ -4,6 +4,7 @@
 #include "serf_internal.h"
 #include "simulation_internal.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -39,7 +40,7 @@ struct history {
     uint32_t deploy_number;       /* of that one */
     uint64_t clock_cluster;       /* its cluster id, once it has peers and its clock has moved */
     bool restarted;               /* since it ran */
-    uint64_t longest_transit;     /* of the stream data that it has read */
+    bool was_apart;               /* it has had an event of a group with no seed in the cluster */
     uint64_t backlog_since;       /* when its send queue was last empty; 0 while it is */
     uint64_t missed;              /* as reported by the core */
     uint8_t ran[USER_EVENTS_MAX]; /* a bit for each handler */
@@ -68,12 +69,14 @@ struct guarantee {
     bool formed;               /* all members have agreed once, and were then in the cluster */
     uint64_t merged_at;        /* when a member last changed its clock_cluster */
     uint64_t pauses, jumps;    /* their total durations */
+    uint64_t longest_transit;  /* of any stream data, whose events are passed on with their ages */
     uint64_t longest_backlog;  /* of large events in any send queue */
-    bool from_cluster[USER_EVENTS_MAX]; /* the sender was in the cluster */
-    bool has_twin[USER_EVENTS_MAX];     /* the next event has the same payload */
-    uint32_t senders[USER_EVENTS_MAX];  /* of twins */
-    uint64_t clusters[USER_EVENTS_MAX]; /* the sender's cluster id, which stands for its clock */
-    uint64_t ltimes[USER_EVENTS_MAX];   /* as last delivered anywhere */
+    bool from_cluster[USER_EVENTS_MAX];  /* the sender was in the cluster, or on its way in */
+    bool from_newcomer[USER_EVENTS_MAX]; /* the latter, while the cluster had a single clock */
+    bool has_twin[USER_EVENTS_MAX];      /* the next event has the same payload */
+    uint32_t senders[USER_EVENTS_MAX];   /* of twins */
+    uint64_t clusters[USER_EVENTS_MAX];  /* the sender's cluster id, which stands for its clock */
+    uint64_t ltimes[USER_EVENTS_MAX];    /* as last delivered anywhere */
     bool during_fault[USER_EVENTS_MAX];
     /* When the cluster was next in one piece, for the first `united_count` events. */
     uint64_t united_at[USER_EVENTS_MAX];
@@ -155,10 +158,10 @@ void guarantee_jumped(struct guarantee *guarantee, uint64_t by)
     guarantee->jumps += by;
 }
 
-void guarantee_transit(struct guarantee *guarantee, uint32_t member, uint64_t duration)
+void guarantee_transit(struct guarantee *guarantee, uint64_t duration)
 {
-    if (duration > guarantee->histories[member].longest_transit)
-        guarantee->histories[member].longest_transit = duration;
+    if (duration > guarantee->longest_transit)
+        guarantee->longest_transit = duration;
 }
 
 static bool is_deploy(uint32_t event)
@@ -215,6 +218,34 @@ static void note_unity(struct simulation *simulation)
         guarantee->united_at[guarantee->united_count++] = simulation->now;
 }
 
+/* Returns whether a seed address leads to the cluster, as the two DNS names always can. */
+static bool leads_to_cluster(const struct simulation *simulation, const char *seed)
+{
+    if (!isdigit((unsigned char)seed[0]))
+        return true;
+    for (uint32_t i = 0; i < simulation->up_count; i++) {
+        char text[ENDPOINT_TEXT_SIZE];
+        struct endpoint endpoint = simulation_endpoint(simulation, simulation->up[i]);
+        if (simulation->guarantee->histories[simulation->up[i]].in_cluster != TIME_NEVER &&
+            strcmp(endpoint_text(&endpoint, text), seed) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a member is on its way into the cluster, whichever peers it has met so far. */
+static bool is_newcomer(const struct simulation *simulation, const struct machine *machine)
+{
+    const struct address_list *seeds = &machine->serf->retry_join.seeds;
+    const struct history *history = &simulation->guarantee->histories[machine->number];
+    if (!simulation->guarantee->formed || history->in_cluster != TIME_NEVER || history->was_apart)
+        return false;
+    for (uint32_t i = 0; i < seeds->count; i++)
+        if (leads_to_cluster(simulation, seeds->texts[i]))
+            return true;
+    return false;
+}
+
 /* Returns whether the members that are in the cluster are owed an event from this sender. After a
  * restart of all members, that includes a sender that knows none of them yet. */
 static bool send_number(struct simulation *simulation, struct machine *machine, uint32_t event)
@@ -235,7 +266,7 @@ static bool send_number(struct simulation *simulation, struct machine *machine, 
         checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, machine->number,
                         CHECKER_NO_MEMBER, "it dropped its own user event %" PRIu32, event);
     return guarantee->histories[machine->number].in_cluster != TIME_NEVER ||
-           (guarantee->rebuilt && machine->serf->cutoff.joined);
+           is_newcomer(simulation, machine) || (guarantee->rebuilt && machine->serf->cutoff.joined);
 }
 
 void guarantee_send(struct simulation *simulation, struct machine *machine, uint32_t event)
@@ -245,6 +276,9 @@ void guarantee_send(struct simulation *simulation, struct machine *machine, uint
     note_formation(simulation);
     guarantee->during_fault[event] = !simulation->checker->healthy;
     guarantee->clusters[event] = machine->serf->cutoff.cluster;
+    guarantee->from_newcomer[event] = is_newcomer(simulation, machine) && !guarantee->rebuilt &&
+                                      simulation->checker->healthy &&
+                                      simulation->checker->in_contact_since != UINT64_MAX;
     guarantee->from_cluster[event] = send_number(simulation, machine, event);
     if (event % TWIN_EVERY != 1 || other == machine || machine_waits(other) ||
         deliveries_add_event(&simulation->checker->deliveries, simulation->now) == UINT32_MAX)
@@ -305,6 +339,7 @@ static void queue_event(struct simulation *simulation, uint32_t member, const st
                         CHECKER_NO_MEMBER, "it got user event %" PRIu32 ", which had expired",
                         number);
     note_ltime(simulation->guarantee, number_in(effect->user.payload), effect->user.ltime);
+    history->was_apart |= !simulation->guarantee->from_cluster[number];
     if (history->next == history->count)
         history->next_due = simulation->now + handler_time(simulation);
     history->queue[history->count++] =
@@ -430,9 +465,8 @@ static void run_handler(struct simulation *simulation, uint32_t member,
 {
     struct history *history = &simulation->guarantee->histories[member];
     uint64_t sent = simulation->checker->deliveries.event_times[event->number];
-    uint64_t transit =
-        history->longest_transit > transit_time ? history->longest_transit : transit_time;
-    transit += simulation->guarantee->longest_backlog;
+    uint64_t transit = transit_time + simulation->guarantee->longest_transit +
+                       simulation->guarantee->longest_backlog;
     const char *fault = NULL;
     if (history->ran[event->number] >> handler & 1)
         fault = "for the second time";
@@ -538,6 +572,19 @@ static bool is_superseded(const struct simulation *simulation, const uint64_t *h
     return false;
 }
 
+/* A newcomer's deploy must not lose to an earlier one just because its clock started at 1. */
+static bool is_last_deploy_of_newcomer(const struct simulation *simulation, uint32_t event)
+{
+    const struct deliveries *deliveries = &simulation->checker->deliveries;
+    if (!is_deploy(event) || !simulation->guarantee->from_newcomer[event])
+        return false;
+    for (uint32_t other = 0; other < deliveries->event_count; other += DEPLOY_EVERY)
+        if (other != event &&
+            deliveries->event_times[other] + transit_time >= deliveries->event_times[event])
+            return false;
+    return true;
+}
+
 static bool may_have_expired(const struct simulation *simulation, const struct history *history,
                              uint32_t event)
 {
@@ -605,8 +652,9 @@ static void check_loss(struct simulation *simulation, uint32_t member, uint32_t 
 {
     const struct history *history = &simulation->guarantee->histories[member];
     double sent = (double)simulation->checker->deliveries.event_times[event] / NANOSECONDS_PER_S;
-    if (held[event] > 0 ? is_superseded(simulation, held, event)
-                        : !received[event] || is_deploy(event))
+    bool is_replaced = held[event] > 0 ? is_superseded(simulation, held, event) : is_deploy(event);
+    if ((is_replaced && !is_last_deploy_of_newcomer(simulation, event)) ||
+        (held[event] == 0 && !received[event]))
         return;
     if (held[event] > 0 && !may_be_missed(simulation, history, event, held[event])) {
         checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,

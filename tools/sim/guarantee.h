@@ -11,7 +11,8 @@
  *                the clocks may differ: a restart lies in between, or the senders' groups had not met.
  *   lost         At the end, each running member has run both handlers for every event that was
  *                sent while it was in the cluster, if some running member holds that event. Of the
- *                deploys, only the newest is required.
+ *                deploys, only the newest is required. That includes the events of a newcomer whose
+ *                seed addresses lead to the cluster, even if it has met only other newcomers so far.
  *
  * These two are violations of "gap report":
  *
@@ -55,8 +56,8 @@ void guarantee_paused(struct guarantee *guarantee, uint64_t duration);
 void guarantee_jumped(struct guarantee *guarantee, uint64_t by);
 
 /* Notes how long the stream data that a member is about to read has been on its way. The events in
- * it look that much younger. */
-void guarantee_transit(struct guarantee *guarantee, uint32_t member, uint64_t duration);
+ * it look that much younger, also to the members that get them from this one. */
+void guarantee_transit(struct guarantee *guarantee, uint64_t duration);
 
 /* Sends the user event with this number (struct deliveries) from a machine. */
 void guarantee_send(struct simulation *simulation, struct machine *machine, uint32_t event);

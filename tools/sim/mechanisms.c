@@ -17,6 +17,7 @@ static const struct mechanism {
     {"regional-copies", .swim = SWIM_RULE_REGIONS},
     {"gap-detection", .serf = SERF_MECHANISM_GAP_DETECTION},
     {"evicted-ids", .serf = SERF_MECHANISM_EVICTED_IDS},
+    {"clock-wait", .serf = SERF_MECHANISM_CLOCK_WAIT},
     {"query-retry", .serf = SERF_MECHANISM_QUERY_RETRY},
     {"prompt-gossip", .swim = SWIM_RULE_PROMPT},
     {"direct-update", .swim = SWIM_RULE_DIRECT_UPDATE},

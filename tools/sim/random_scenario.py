@@ -166,6 +166,23 @@ def aging_scenario(dice: Dice) -> list[str]:
     return [f"members {members}", *lines, "crash bound 5m", *events, *failover_times(dice, members)]
 
 
+def scale_up_scenario(dice: Dice) -> list[str]:
+    """Returns a scenario without faults, in which new pods send events as they start, and may have met only each other.
+    Some leave at once."""
+    old = members = dice.draw(2, 6)
+    join = f"join {('service', 'service', 'headless')[dice.draw(0, 2)]}"
+    lines = [links(dice), "expect guarantee", f"at 0s start 1..{old} {join}", *["window 32"] * dice.draw(0, 1)]
+    lines.append(f"at {FORMING_S}s every 200ms {dice.draw(1, 60)} times event any 1")
+    for at_ms in range(40000, dice.draw(1, 2) * 40000 + 1, 40000):
+        first, members, spread = members + 1, members + dice.draw(2, 10), (0, 20, 300)[dice.draw(0, 2)]
+        lines.append(f"at {at_ms}ms start {first}..{members} over {spread}ms {join}")
+        for member in range(first, dice.draw(first, members) + 1):
+            sent_ms = at_ms + spread + dice.draw(1, (10, 200, 2000)[dice.draw(0, 2)])
+            lines.append(f"at {sent_ms}ms event {member}")
+            lines += [f"at {sent_ms + dice.draw(1, 300)}ms leave {member}"] * (dice.draw(0, 7) == 0)
+    return [f"members {members}", *lines]
+
+
 def random_sides(dice: Dice, members: int) -> list[str]:
     """Deals the members to two or three sides at random, and returns those that are not empty."""
     last = dice.draw(1, 2)
@@ -205,11 +222,12 @@ def scale_down_scenario(dice: Dice) -> list[str]:
              f"pause {away} for {duration}s")[dice.draw(0, 3)]
     lines = [f"members {members}", links(dice), "at 0s start all over 2s join service", f"at {FORMING_S}s {fault}"]
     for member in range(2, last_leaver + 1):
-        at = f"at {FORMING_S * 1000 + dice.draw(0, 10000)}ms"
+        at_ms = FORMING_S * 1000 + dice.draw(0, 10000)
         where = " at new address" * dice.draw(0, 1)
         restart = f"restart {member} gracefully after {dice.draw(0, duration + 10)}s{where}"
         actions = [f"leave {member}"] * 3 + [f"crash {member}", restart]
-        lines.append(f"{at} {actions[dice.draw(0, 4)]}")
+        lines += [f"at {at_ms - 500}ms tags {member}"] * (member % 2)  # as a drain does
+        lines.append(f"at {at_ms}ms {actions[dice.draw(0, 4)]}")
     return [*lines, f"at {FORMING_S + duration}s heal", *events_until(FORMING_S + duration, dice.draw(2000, 6000))]
 
 
@@ -232,6 +250,8 @@ def large_events(dice: Dice, lines: list[str]) -> list[str]:
 
 def family_of(seed: int) -> Callable[[Dice], list[str]] | None:
     """Returns the function that writes a seed's scenario, or None for a mix of all short faults."""
+    if seed % 16 == 9:
+        return scale_up_scenario
     if seed % 2 == 1:
         return restart_scenario if seed % 4 == 3 else aging_scenario
     return {4: scale_down_scenario, 6: staged_scenario}.get(seed % 8)
@@ -241,7 +261,7 @@ def random_scenario(seed: int) -> str:
     dice = Dice(seed)
     if family := family_of(seed):
         lines = family(dice) + large_members(dice)
-        lines += large_events(dice, lines)
+        lines += large_events(dice, lines) if family is not scale_up_scenario else []
         return "\n".join([f"# Random scenario {seed}.", *lines, "expect resets", "run until agreed for 60s", ""])
     members = dice.draw(3, 24)
     lines = [f"# Random scenario {seed}.", f"members {members}"]

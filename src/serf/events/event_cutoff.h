@@ -24,7 +24,8 @@
 
 /* A cluster id is the start time of its oldest founder, followed by random bits. The lowest id wins
  * in every push/pull, so a cluster keeps its id when newcomers arrive that have met each other first.
- * This bit is set in the id that a member proposes until it has met another. */
+ * This bit is set in the id that a member proposes until it has met another, and while the clock of a
+ * group of newcomers is not its own (event_summary.c). */
 #define CLUSTER_ID_PROPOSED (UINT64_C(1) << 63)
 
 /* Times are on the core's clock, and INT64_MIN if they predate every event. */

@@ -84,7 +84,8 @@ void event_exchange_write(struct serf *serf, const struct swim_state_request *re
                                                        : select_request(serf, request->stream);
     const struct event_summary summary = {
         .source = event_fetch_source(serf), .topics = buffer_span(&topics), .more = slice.more};
-    uint64_t clock = request->is_reply ? serf->clocks.event : unsent_events_clock(serf);
+    uint64_t clock =
+        request->is_reply ? unsent_events_shown_clock(serf) : unsent_events_clock(serf);
     event_slice_write(serf, &slice, clock, &summary, out);
 }
 
@@ -111,7 +112,7 @@ static bool brings_foreign_clock(const struct serf *serf, const struct serf_push
 {
     return summary->cluster != 0 && summary->cluster != serf->cutoff.cluster &&
            serf->exchange.has_met && summary->checksums.size == 0 &&
-           state->event_ltime > serf->clocks.event;
+           state->event_ltime > unsent_events_shown_clock(serf);
 }
 
 static bool skip_times(struct serf *serf, uint64_t to)
@@ -126,9 +127,11 @@ static bool skip_times(struct serf *serf, uint64_t to)
 
 void event_exchange_follow_skip(struct serf *serf, uint64_t to)
 {
-    if (serf->exchange.has_met && lamport_time_is_plausible(serf, "a join intent", to) &&
-        skip_times(serf, to))
-        event_history_witness(serf, to - 1);
+    if (!serf->exchange.has_met || !lamport_time_is_plausible(serf, "a join intent", to) ||
+        !skip_times(serf, to))
+        return;
+    unsent_events_make_way(serf, to, NULL);
+    event_history_witness(serf, to - 1);
 }
 
 bool event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, bool reply)
@@ -140,7 +143,7 @@ bool event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, 
     bool skips = brings_foreign_clock(serf, state, &summary);
     skip_times(serf, skips ? state->event_ltime : summary.skipped_to);
     /* The first member of a cluster has nobody to broadcast its past to. */
-    if (!reply && !serf->cutoff.joined)
+    if (!reply && !serf->cutoff.joined && !unsent_events_await_clock(serf))
         serf->unsent = (struct unsent_events){0};
     event_membership_meet(serf, state, &summary, reply);
     return skips;
@@ -197,6 +200,17 @@ static bool has_more(const struct serf *serf, const struct serf_push_pull *state
     return can_fetch(summary) && (summary->more || (!reply && is_behind));
 }
 
+/* Local events that have waited go behind the peer's, before its clock can evict them. */
+static void take_clock(struct serf *serf, const struct serf_push_pull *state,
+                       const struct event_summary *summary)
+{
+    clock_wait_note_state(serf, state, summary);
+    if (serf->unsent.count == 0)
+        return;
+    event_slice_visit(serf, state->events, unsent_events_compare);
+    unsent_events_take_clock(serf, state->event_ltime);
+}
+
 void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state, bool reply,
                           uint32_t stream, const struct endpoint *from)
 {
@@ -206,10 +220,8 @@ void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state,
     bool from_peer = is_from_peer(serf, &summary);
     uint64_t clock = serf->clocks.event;
     bool is_legacy = summary.cluster == 0;
-    if (from_peer && serf->unsent.count > 0) {
-        event_slice_visit(serf, state->events, unsent_events_compare);
-        unsent_events_release(serf, state->event_ltime);
-    }
+    if (from_peer)
+        take_clock(serf, state, &summary);
     struct event_slice unsent = is_legacy ? unsent_legacy_events(serf) : (struct event_slice){0};
     event_slice_merge(serf, state, summary.floor,
                       is_legacy ? accept_listed_by_legacy_peer : accept_listed);

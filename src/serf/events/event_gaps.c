@@ -184,6 +184,12 @@ static void report(struct serf *serf)
     record_event_cursor(serf);
 }
 
+void event_gaps_report_now(struct serf *serf)
+{
+    if (serf->gaps.missed > 0 && serf->cutoff.joined && !event_fetch_awaits_first_slice(serf))
+        report(serf);
+}
+
 void event_gaps_audit_timer(struct serf *serf)
 {
     struct event_gaps *gaps = &serf->gaps;

@@ -70,6 +70,10 @@ void event_gaps_add_lost(struct serf *serf, uint64_t ltime, uint64_t count);
 /* Returns whether some member is unreachable, and may have events that this one lacks. */
 bool event_gaps_member_is_absent(const struct serf *serf);
 
+/* Reports the events that have been counted as missed, without waiting for the next audit. Call it
+ * before a shutdown, because the snapshot does not keep that count. */
+void event_gaps_report_now(struct serf *serf);
+
 /* The handlers of the two timers. */
 void event_gaps_fetch_timer(struct serf *serf);
 void event_gaps_audit_timer(struct serf *serf);

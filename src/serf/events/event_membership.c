@@ -141,7 +141,7 @@ void event_membership_meet(struct serf *serf, const struct serf_push_pull *state
     struct cluster_meeting meeting = {.now = serf->core.now,
                                       .cluster = summary->cluster,
                                       .event_ltime = state->event_ltime,
-                                      .own_ltime = serf->clocks.event,
+                                      .own_ltime = unsent_events_shown_clock(serf),
                                       .reply = reply,
                                       .replay = event_membership_replays(serf),
                                       .routine = is_routine_meeting(serf),
@@ -152,7 +152,7 @@ void event_membership_meet(struct serf *serf, const struct serf_push_pull *state
     enum meeting_result result = event_cutoff_meet(cutoff, &meeting);
     serf->metrics.history_skips += result != MET_OWN_CLUSTER;
     if (result == MET_FIRST_CLUSTER ||
-        (result == MET_NEW_CLUSTER && state->event_ltime > serf->clocks.event))
+        (result == MET_NEW_CLUSTER && state->event_ltime > meeting.own_ltime))
         event_gaps_excuse(serf, state->event_ltime);
     if (result == MET_ASSUMED_CLUSTER)
         skip_undated_events(serf, &meeting);

@@ -89,5 +89,5 @@ void event_server_write_reply(struct serf *serf, struct span request, struct buf
             ours.next = theirs.next;
         }
     }
-    event_slice_write(serf, &slice, serf->clocks.event, &ours, out);
+    event_slice_write(serf, &slice, unsent_events_shown_clock(serf), &ours, out);
 }

@@ -84,6 +84,21 @@ struct ltime_range event_summary_differences(const struct serf *serf,
     return differing;
 }
 
+/* Gossip can bring the cluster's clock to a group of newcomers before any push/pull does, which shows
+ * as a gap. An old member would take a group with a clock and an id of its own for another cluster, and
+ * skip the events that it has yet to receive. So the group's id counts as merely proposed. */
+static uint64_t shown_cluster(const struct serf *serf)
+{
+    const struct event_cutoff *cutoff = &serf->cutoff;
+    if (serf->core.now >= cutoff->unsettled_until || cutoff->met_ltime > 1)
+        return cutoff->cluster;
+    for (uint64_t ltime = serf->window.floor > 1 ? serf->window.floor : 1;
+         ltime < serf->clocks.event; ltime++)
+        if (!event_window_first(&serf->window, ltime))
+            return cutoff->cluster | CLUSTER_ID_PROPOSED;
+    return cutoff->cluster;
+}
+
 void event_summary_write(struct serf *serf, struct event_summary summary,
                          struct ltime_range id_times, struct buffer *out)
 {
@@ -94,7 +109,9 @@ void event_summary_write(struct serf *serf, struct event_summary summary,
     evicted_events_write_sums(serf, &id_sums);
     evicted_events_write_ids(serf, id_times, &ids);
     size_t used = 0; /* trailing empty buckets are omitted */
-    for (uint64_t ltime = serf->window.floor; ltime < serf->clocks.event;) {
+    /* Events that wait for the clock would end the same wait in another newcomer (clock_wait.h). */
+    uint64_t end = unsent_events_await_clock(serf) ? 0 : serf->clocks.event;
+    for (uint64_t ltime = serf->window.floor; ltime < end;) {
         struct ltime_range bucket = rest_of_bucket(serf, ltime);
         struct bucket_sums sums = local_sums(serf, bucket);
         buffer_append_u32(&checksums, sums.contents);
@@ -102,7 +119,7 @@ void event_summary_write(struct serf *serf, struct event_summary summary,
         used = sums.contents != 0 && !nonce_sums.failed ? checksums.size : used;
         ltime = bucket.to;
     }
-    summary.cluster = serf->cutoff.cluster;
+    summary.cluster = shown_cluster(serf);
     summary.name = member_name(&serf->core.table, serf->core.self);
     summary.floor = serf->window.floor;
     summary.skipped_to = serf->gaps.skipped_to;

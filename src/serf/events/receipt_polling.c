@@ -30,6 +30,9 @@ struct polled_event {
     struct user_event copy; /* its spans point into `body` */
     struct buffer body;
     bool tracked;
+    bool is_held;              /* it is tracked, and waits for the cluster's clock (clock_wait.h) */
+    bool is_superseded;        /* while it was unsent, so that no peer will get it */
+    struct event_id local_id;  /* under which it was delivered here */
     uint64_t overlay_position; /* the event is sent once overlay_events_sent reaches this */
     uint64_t timeout, deadline;
     uint64_t interval; /* until the next poll; 0 before the first */
@@ -114,6 +117,7 @@ static bool prepare(struct serf *serf, struct command *command, struct user_even
         !buffer_append_span(&polled->body, event.payload))
         return false;
     polled->copy = event;
+    polled->local_id = event.id;
     polled->copy.name = span_make(polled->body.data, event.name.size);
     if (event.payload.size > 0)
         polled->copy.payload = span_from(buffer_span(&polled->body), event.name.size);
@@ -207,7 +211,8 @@ static void time_out(struct serf *serf, struct command *command)
 static void poll_awaited(struct serf *serf, struct command *command)
 {
     const struct polled_event *event = command->event;
-    if (event->questions[0].receipt.result != EVENT_RESULT_ABSENT || has_always_been_alone(serf)) {
+    if (event->questions[0].receipt.result != EVENT_RESULT_ABSENT || event->is_superseded ||
+        has_always_been_alone(serf)) {
         finish(serf, command, NULL);
     } else if (serf->core.now >= event->deadline) {
         time_out(serf, command);
@@ -233,9 +238,11 @@ void receipt_polling_moved(struct serf *serf, struct event_id id, uint64_t ltime
 {
     EACH_NUMBERED (struct command, command, &serf->commands.by_id) {
         struct polled_event *event = command->event;
-        if (event && !event->tracked && event->copy.id.ltime == id.ltime &&
-            event->copy.id.mark == id.mark)
-            event->copy.id.ltime = ltime;
+        if (!event || (event->tracked && !event->is_held) || event->copy.id.ltime != id.ltime ||
+            event->copy.id.mark != id.mark)
+            continue;
+        event->is_superseded = ltime == 0;
+        event->copy.id.ltime = ltime;
     }
 }
 
@@ -266,7 +273,9 @@ static bool poll_member(struct serf *serf, struct question *question, bool is_ov
 {
     uint32_t member = member_table_find(&serf->core.table, atom_span(question->member));
     if (member == serf->core.self)
-        question->receipt = event_receipts_find(serf, question->command->event->copy.id);
+        question->receipt = event_receipts_find(serf, question->command->event->local_id);
+    else if (question->command->event->is_superseded && !is_final(question->receipt.result))
+        question->receipt = (struct event_receipt){.result = EVENT_RESULT_SUPERSEDED};
     else if (!is_final(question->receipt.result) &&
              (member == MEMBER_NONE || !overlay_is_live_peer(serf, member)))
         question->receipt = (struct event_receipt){.result = EVENT_RESULT_GONE};
@@ -297,12 +306,37 @@ static void poll_tracked(struct serf *serf, struct command *command)
     }
 }
 
+/* The members that matter may have been unknown while the event was held, so the questions are set up
+ * again once it has been sent. */
+static void poll_held(struct serf *serf, struct command *command)
+{
+    struct polled_event *held = command->event;
+    if (serf->unsent.count > 0 && serf->core.now < held->deadline) {
+        wake_at(serf, command, serf->core.now + first_interval);
+        return;
+    }
+    command->event = NULL;
+    bool is_prepared = prepare(serf, command, held->copy, true, held->timeout);
+    if (is_prepared) {
+        command->event->deadline = held->deadline;
+        command->event->local_id = held->local_id;
+        command->event->is_superseded = held->is_superseded;
+    }
+    free_polled(serf, held);
+    if (is_prepared)
+        poll_tracked(serf, command);
+    else
+        finish(serf, command, "out of memory");
+}
+
 /* --- entry points --- */
 
 void receipt_polling_timer(struct serf *serf, struct command *command)
 {
     assert(command->kind == COMMAND_USER_EVENT && command->event);
-    if (command->event->tracked)
+    if (command->event->is_held)
+        poll_held(serf, command);
+    else if (command->event->tracked)
         poll_tracked(serf, command);
     else
         poll_awaited(serf, command);
@@ -333,6 +367,8 @@ void receipt_polling_start(struct serf *serf, struct command *command, const cha
     const struct window_entry *entry = event_window_find(&serf->window, command->event->copy.id);
     command->event->copy.nonce = entry ? entry->nonce : 0;
     command->event->overlay_position = serf->overlay.events_queued;
+    command->event->is_held = command->event->tracked && unsent_events_await_clock(serf) &&
+                              core_other_live_count(&serf->core) > 0;
     receipt_polling_timer(serf, command);
 }
 

@@ -35,7 +35,8 @@ void receipt_polling_start(struct serf *serf, struct command *command, const cha
 /* Wakes the commands whose event has just been sent. Call it after overlay rounds. */
 void receipt_polling_check(struct serf *serf);
 
-/* Follows an unsent event that has been given a new Lamport time (unsent_events.h). */
+/* Follows an unsent event (unsent_events.h) that has been given a new Lamport time. That time is 0 if
+ * the event is superseded, and will not be sent. */
 void receipt_polling_moved(struct serf *serf, struct event_id id, uint64_t ltime);
 
 /* Asks for receipts, or ends the command. */

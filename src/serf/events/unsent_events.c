@@ -1,4 +1,4 @@
-/* Local user events that were sent while the member was alone (see unsent_events.h). */
+/* Local user events that wait for a peer or for the cluster's clock (see unsent_events.h). */
 #include "unsent_events.h"
 
 #include "serf_internal.h"
@@ -10,18 +10,33 @@ struct unsent_event {
     struct atom *body; /* keeps the spans valid; reference held */
 };
 
+/* Gossip shows a clock, but not which of the cluster's events are newer than the unsent ones. Older
+ * ones therefore wait for a push/pull, or a deploy from long ago could win. */
+static const int64_t gossip_move_age_max = 30 * (int64_t)NANOSECONDS_PER_S;
+
 bool unsent_events_add(struct serf *serf, uint64_t ltime)
 {
     struct unsent_events *unsent = &serf->unsent;
-    if (core_other_live_count(&serf->core) > 0)
+    bool lacks_clock = clock_wait_is_pending(serf) && !unsent->keep_times;
+    bool has_peer = core_other_live_count(&serf->core) > 0;
+    if (has_peer && !lacks_clock && (unsent->count == 0 || !serf->exchange.has_met)) {
+        clock_wait_end(serf);
         return false;
+    }
+    unsent->had_peer |= has_peer;
     if (unsent->count == 0)
         unsent->first = ltime;
     /* If events from others have come in between, theirs must not be moved. */
     unsent->keep_times |= unsent->first + unsent->count != ltime;
-    unsent->keep_times |= serf->exchange.has_met;
+    unsent->keep_times |= serf->exchange.has_met && !lacks_clock;
     unsent->count = ltime + 1 - unsent->first;
+    unsent_events_review(serf);
     return true;
+}
+
+bool unsent_events_await_clock(const struct serf *serf)
+{
+    return serf->unsent.count > 0 && !serf->unsent.keep_times && clock_wait_is_pending(serf);
 }
 
 uint64_t unsent_events_clock(const struct serf *serf)
@@ -30,6 +45,11 @@ uint64_t unsent_events_clock(const struct serf *serf)
     if (unsent->count == 0 || unsent->keep_times)
         return serf->clocks.event;
     return unsent->first > serf->window.floor ? unsent->first : serf->window.floor;
+}
+
+uint64_t unsent_events_shown_clock(const struct serf *serf)
+{
+    return unsent_events_await_clock(serf) ? unsent_events_clock(serf) : serf->clocks.event;
 }
 
 void unsent_events_write_topics(const struct serf *serf, struct buffer *out)
@@ -46,66 +66,159 @@ void unsent_events_write_topics(const struct serf *serf, struct buffer *out)
     }
 }
 
+static bool is_superseded(const struct unsent_events *unsent, uint64_t topic)
+{
+    for (uint32_t i = 0; i < unsent->superseded_count; i++)
+        if (unsent->superseded[i] == topic)
+            return true;
+    return false;
+}
+
 void unsent_events_compare(struct serf *serf, const struct user_event *event)
 {
     struct unsent_events *unsent = &serf->unsent;
     if (!event->coalesce || unsent->keep_times)
         return;
-    uint64_t newest = event_window_newest(&serf->window, event_topic(event->name));
+    uint64_t topic = event_topic(event->name);
+    uint64_t newest = event_window_newest(&serf->window, topic);
     const struct window_entry *own =
         newest >= unsent->first ? event_window_first(&serf->window, newest) : NULL;
-    unsent->keep_times = own && own->sent_at < event->sent_at;
+    if (!own || own->sent_at >= event->sent_at || is_superseded(unsent, topic))
+        return;
+    if (unsent->superseded_count == UNSENT_TOPICS_MAX)
+        unsent->keep_times = true;
+    else
+        unsent->superseded[unsent->superseded_count++] = topic;
 }
 
-/* Copies the events that are still in the window, and returns their number. */
-static uint32_t collect(struct serf *serf, struct unsent_event *events, bool moves)
+/* Returns the time of the first event that is still in the window. */
+static uint64_t first_time(const struct serf *serf)
+{
+    return serf->unsent.first > serf->window.floor ? serf->unsent.first : serf->window.floor;
+}
+
+/* Returns the entry of the event that has this time, or NULL. Moves leave entries without a body. */
+static struct window_entry *entry_at(const struct serf *serf, uint64_t ltime)
+{
+    struct window_entry *entry = event_window_first(&serf->window, ltime);
+    while (entry && !entry->body)
+        entry = event_window_next(entry);
+    return entry && entry->sent_at != EVENT_UNDATED ? entry : NULL;
+}
+
+/* Takes the events out of the window, gives them the times from `clock` on, and returns their number.
+ * A superseded one is dropped, unless that would leave a gap. */
+static uint32_t withdraw(struct serf *serf, uint64_t clock, struct unsent_event *events)
 {
     const struct unsent_events *unsent = &serf->unsent;
-    uint64_t ltime = unsent->first > serf->window.floor ? unsent->first : serf->window.floor;
     uint32_t count = 0;
-    for (; ltime < unsent->first + unsent->count && count < serf->config.event_buffer; ltime++) {
-        struct window_entry *entry = event_window_first(&serf->window, ltime);
-        if (!entry || !entry->body || entry->sent_at == EVENT_UNDATED)
+    for (uint64_t ltime = first_time(serf);
+         ltime < unsent->first + unsent->count && count < serf->config.event_buffer; ltime++) {
+        struct window_entry *entry = entry_at(serf, ltime);
+        if (!entry)
             continue;
-        events[count++] =
-            (struct unsent_event){event_window_event(entry), intern_retain(entry->body)};
-        if (moves)
-            event_history_withdraw(serf, entry);
+        struct user_event event = event_window_event(entry);
+        if (ltime < clock + count && is_superseded(unsent, entry->topic))
+            receipt_polling_moved(serf, event.id, 0);
+        else
+            events[count++] = (struct unsent_event){event, intern_retain(entry->body)};
+        event_history_withdraw(serf, entry);
+    }
+    /* From the last one, so that an identical event is not taken for one that has moved already. */
+    for (uint32_t i = count; i-- > 0;) {
+        receipt_polling_moved(serf, events[i].event.id, clock + i);
+        events[i].event.id.ltime = clock + i;
     }
     return count;
 }
 
-void unsent_events_release(struct serf *serf, uint64_t clock)
+/* Returns whether the events have moved. If they are to be broadcast, that happens one by one, because
+ * a full window may evict the first to make space for the last. */
+static bool move(struct serf *serf, uint64_t clock, bool broadcasts)
 {
     struct unsent_events *unsent = &serf->unsent;
-    /* Without memory, the events keep their times and spread by push/pull. */
-    struct unsent_event *events =
-        unsent->count > 0 ? calloc(serf->config.event_buffer, sizeof *events) : NULL;
     /* If the first events have been evicted, the rest may be ahead of `clock` already. Moving them
      * back would put them below the floor, where no member accepts them. */
-    bool moves = events && !unsent->keep_times && clock > unsent_events_clock(serf);
-    if (moves)
-        event_coalescing_flush(serf); /* or a held event would be superseded by its own new copy */
-    uint32_t count = events ? collect(serf, events, moves) : 0;
+    if (unsent->count == 0 || unsent->keep_times || clock <= unsent_events_clock(serf))
+        return false;
+    /* Without memory, the events keep their times. */
+    struct unsent_event *events = calloc(serf->config.event_buffer, sizeof *events);
+    if (!events)
+        return false;
+    event_coalescing_flush(serf); /* or a held event would be superseded by its own new copy */
+    uint32_t count = withdraw(serf, clock, events);
     for (uint32_t i = 0; i < count; i++) {
         struct user_event *event = &events[i].event;
-        if (moves) {
-            receipt_polling_moved(serf, event->id, clock + i);
-            event->id.ltime = clock + i;
-            event->id = event_window_identify(&serf->window, event->id, event->nonce);
-            enum window_result result = event_history_add(serf, event);
-            if (result == WINDOW_NEW || result == WINDOW_RELEARNED)
-                event_finish(serf, event->id, true);
-        }
-        event_history_rebroadcast(serf, event);
+        event->id = event_window_identify(&serf->window, event->id, event->nonce);
+        enum window_result result = event_history_add(serf, event);
+        if (result == WINDOW_NEW || result == WINDOW_RELEARNED)
+            event_finish(serf, event->id, true);
+        if (broadcasts)
+            event_history_rebroadcast(serf, event);
         intern_release(serf->core.pool, events[i].body);
     }
     free(events);
-    *unsent = (struct unsent_events){0};
+    unsent->first = clock;
+    unsent->count = count;
+    unsent->superseded_count = 0;
+    return true;
 }
 
-void unsent_events_member_joined(struct serf *serf)
+void unsent_events_make_way(struct serf *serf, uint64_t clock, const struct user_event *event)
 {
-    if (serf->unsent.count > 0 && serf->exchange.has_met)
-        unsent_events_release(serf, 0);
+    const struct window_entry *oldest =
+        serf->unsent.count > 0 ? entry_at(serf, first_time(serf)) : NULL;
+    if (!oldest || (!serf->exchange.has_met &&
+                    oldest->sent_at < (int64_t)serf->core.now - gossip_move_age_max))
+        return;
+    if (event)
+        unsent_events_compare(serf, event);
+    move(serf, clock, false);
+}
+
+static void finish(struct serf *serf)
+{
+    serf->unsent = (struct unsent_events){0};
+    clock_wait_end(serf);
+}
+
+static void release(struct serf *serf)
+{
+    const struct unsent_events *unsent = &serf->unsent;
+    for (uint64_t ltime = first_time(serf); ltime < unsent->first + unsent->count; ltime++) {
+        const struct window_entry *entry = entry_at(serf, ltime);
+        if (!entry)
+            continue;
+        const struct user_event event = event_window_event(entry);
+        event_history_rebroadcast(serf, &event);
+    }
+    finish(serf);
+}
+
+void unsent_events_take_clock(struct serf *serf, uint64_t clock)
+{
+    if (unsent_events_await_clock(serf))
+        move(serf, clock, false);
+    else if (move(serf, clock, true))
+        finish(serf);
+    else
+        release(serf);
+}
+
+void unsent_events_review(struct serf *serf)
+{
+    bool awaits_first_state = !serf->exchange.has_met && !serf->unsent.had_peer;
+    if (unsent_events_await_clock(serf))
+        clock_wait_start_asking(serf);
+    else if (serf->unsent.count > 0 && !awaits_first_state &&
+             core_other_live_count(&serf->core) > 0)
+        release(serf);
+}
+
+void unsent_events_timer(struct serf *serf)
+{
+    if (unsent_events_await_clock(serf))
+        clock_wait_ask(serf);
+    if (!unsent_events_await_clock(serf))
+        unsent_events_review(serf);
 }

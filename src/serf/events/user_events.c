@@ -80,15 +80,33 @@ enum event_outcome user_event_accept(struct serf *serf, const struct user_event 
     return result == WINDOW_NEW ? EVENT_ACCEPTED : EVENT_RELEARNED;
 }
 
-bool handle_user_event(struct serf *serf, const struct user_event_message *message)
+/* `clock` is the event clock from before the message. */
+static bool accept_message(struct serf *serf, const struct user_event_message *message,
+                           uint64_t clock)
 {
     const struct user_event event = event_from_message(message, serf->core.now);
-    uint64_t clock = serf->clocks.event;
     enum event_outcome outcome =
         user_event_accept(serf, &event, message->age > 0 ? EVENT_REBROADCAST : EVENT_FRESH);
     if (message->ltime > clock)
         event_gaps_notice(serf, clock);
     return outcome != EVENT_IGNORED;
+}
+
+bool user_event_receive(struct serf *serf, const struct user_event_message *message)
+{
+    uint64_t clock = serf->clocks.event;
+    if (!lamport_time_is_plausible(serf, "a user event", message->ltime))
+        return false;
+    if (serf->unsent.count == 0) {
+        clock_wait_end(serf);
+        return accept_message(serf, message, clock);
+    }
+    const struct user_event event = event_from_message(message, serf->core.now);
+    unsent_events_make_way(serf, message->ltime + 1, &event);
+    bool is_new = accept_message(serf, message, clock);
+    clock_wait_end(serf);
+    unsent_events_review(serf);
+    return is_new;
 }
 
 /* --- sending --- */
@@ -142,7 +160,7 @@ bool user_event_send(struct serf *serf, struct span name, struct span payload, b
     add_nonce(serf, &event, &message);
     if (message.failed)
         return buffer_refuse(error, "out of memory");
-    if (!handle_user_event(serf, &event))
+    if (!accept_message(serf, &event, event.ltime))
         return buffer_refuse(error, "user event not sent: it could not be stored, because this "
                                     "member is out of memory or its Lamport clock is exhausted");
     if (unsent_events_add(serf, event.ltime))

@@ -18,6 +18,7 @@
  *     event_slice, event_summary          what a state carries
  *     user_events                         the steps above, and sending
  *     unsent_events, event_handoff        local events on their way out
+ *     clock_wait                          when a newcomer may send them
  *     receipt_polling, event_coalescing
  *     event_history, event_membership     keep the window and the cutoff up to date
  *     evicted_events, event_gaps          detect losses
@@ -49,8 +50,8 @@ enum event_outcome {
 enum event_outcome user_event_accept(struct serf *serf, const struct user_event *received,
                                      enum event_source source);
 
-/* Accepts a local or broadcast event. Returns true if it should be forwarded. */
-bool handle_user_event(struct serf *serf, const struct user_event_message *message);
+/* Accepts a broadcast event. Returns true if it should be forwarded. */
+bool user_event_receive(struct serf *serf, const struct user_event_message *message);
 
 /* Implements serf_user_event. If `command` is not NULL and some members depend on gossip, the
  * command is made to wait for that broadcast. */

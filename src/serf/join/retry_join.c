@@ -154,21 +154,18 @@ static bool may_start_join(const struct serf *serf)
            serf->joins.resolutions.count < LOOKUPS_AT_ONCE_MAX * names;
 }
 
-static void start_join(struct serf *serf, enum join_purpose purpose)
+static struct join *new_join(struct serf *serf, enum join_purpose purpose, join_callback *done)
 {
-    assert(serf->retry_join.in_flight < ATTEMPTS_AT_ONCE_MAX);
     assert(purpose == JOIN_ATTEMPT || purpose == JOIN_CHECK || purpose == JOIN_LOOKUP);
-    struct retry_join_state *state = &serf->retry_join;
+    const struct retry_join_state *state = &serf->retry_join;
     uint32_t seeds = state->seeds.count;
     uint32_t count = purpose == JOIN_ATTEMPT ? seeds : seeds + state->joined.count;
     struct span *addresses = malloc(count * sizeof *addresses);
     if (!addresses)
-        return;
+        return NULL;
     for (uint32_t i = 0; i < count; i++)
         addresses[i] =
             span_text(i < seeds ? state->seeds.texts[i] : state->joined.texts[i - seeds]);
-    if (purpose == JOIN_CHECK)
-        state->departed = false;
     /* Without hairpin NAT, a connection to a service address hangs when it is routed back to the
      * caller. So early attempts get a short dial timeout. */
     uint64_t dial_timeout = serf->config.swim.tcp_timeout;
@@ -177,12 +174,28 @@ static void start_join(struct serf *serf, enum join_purpose purpose)
     /* A member that was in the cluster before wants the events that it missed. Those that it has
      * seen are filtered anyway. */
     struct join *join =
-        join_start(serf, purpose, addresses, count, state->replay, dial_timeout, join_done);
+        join_start(serf, purpose, addresses, count, state->replay, dial_timeout, done);
     free(addresses);
+    return join;
+}
+
+static void start_join(struct serf *serf, enum join_purpose purpose)
+{
+    struct retry_join_state *state = &serf->retry_join;
+    assert(state->in_flight < ATTEMPTS_AT_ONCE_MAX);
+    if (purpose == JOIN_CHECK)
+        state->departed = false;
+    struct join *join = new_join(serf, purpose, join_done);
     if (!join)
         return;
     state->in_flight++;
     join_end_if_done(serf, join);
+}
+
+struct join *retry_join_new_check(struct serf *serf, join_callback *done)
+{
+    assert(serf->retry_join.phase != RETRY_JOIN_OFF);
+    return may_start_join(serf) ? new_join(serf, JOIN_CHECK, done) : NULL;
 }
 
 void retry_join_look_up(struct serf *serf)

@@ -25,6 +25,7 @@
 #ifndef SERF_RETRY_JOIN_H
 #define SERF_RETRY_JOIN_H
 
+#include "join.h"
 #include "seed_refusals.h"
 #include "serf.h"
 #include "timer_heap.h"
@@ -94,6 +95,10 @@ void retry_join_configure(struct serf *serf, const struct span *addresses, size_
                           const struct retry_join *options);
 
 void retry_join_timer(struct serf *serf);
+
+/* Starts an additional check, whose result goes only to `done`. The phase must not be RETRY_JOIN_OFF.
+ * The result and the caller's duty are those of join_start. */
+struct join *retry_join_new_check(struct serf *serf, join_callback *done);
 
 /* Resolves all addresses again for seed_members.h, and contacts none. */
 void retry_join_look_up(struct serf *serf);

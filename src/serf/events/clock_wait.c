@@ -1,0 +1,114 @@
+/* The wait for the cluster's event clock (see clock_wait.h). */
+#include "clock_wait.h"
+
+#include "join_errors.h"
+#include "serf_internal.h"
+
+enum {
+    MEMBERS_PER_ROUND = 3,
+    MEMBERS_AT_FULL_RATE = 8, /* with more, rounds are further apart, because states are larger */
+    QUIET_CHECKS_MAX = 20,    /* as many as fit into the usual checks of a join */
+};
+
+static const uint64_t round_interval = 200 * NANOSECONDS_PER_MS;
+
+/* For this long, it may be chance that a load balancer has led a member only to itself. */
+static const uint64_t chance_period = 10 * NANOSECONDS_PER_S;
+
+static bool is_first_member(const struct serf *serf)
+{
+    const struct retry_join_state *discovery = &serf->retry_join;
+    return serf->list_trust.is_first &&
+           (!discovery->may_be_balanced || serf->core.now - discovery->started > chance_period);
+}
+
+bool clock_wait_is_pending(const struct serf *serf)
+{
+    enum retry_join_phase phase = serf->retry_join.phase;
+    if (serf->clock_wait.is_over || (phase != RETRY_JOIN_JOINING && phase != RETRY_JOIN_CHECKING))
+        return false;
+    if (is_first_member(serf) || !serf_uses(serf, SERF_MECHANISM_CLOCK_WAIT))
+        return false;
+    return serf->clock_wait.deadline == 0 || serf->core.now < serf->clock_wait.deadline;
+}
+
+void clock_wait_end(struct serf *serf)
+{
+    serf->clock_wait.is_over = true;
+}
+
+/* A clock without events may come from a snapshot, and be days behind. A HashiCorp Serf agent sends no
+ * summary that could tell. */
+void clock_wait_note_state(struct serf *serf, const struct serf_push_pull *state,
+                           const struct event_summary *summary)
+{
+    bool has_events = summary->cluster == 0
+                          ? state->event_ltime > 1
+                          : summary->checksums.size > 0 || summary->source.size > 0;
+    if (has_events)
+        clock_wait_end(serf);
+}
+
+void clock_wait_members_changed(struct serf *serf)
+{
+    if (core_other_live_count(&serf->core) == 0)
+        serf->clock_wait.deadline = 0;
+    else if (serf->clock_wait.deadline == 0)
+        serf->clock_wait.deadline = serf->core.now + serf->config.swim.push_pull_interval;
+}
+
+void clock_wait_start_asking(struct serf *serf)
+{
+    if (!timer_armed(&serf->clock_wait.timer) && core_other_live_count(&serf->core) > 0)
+        timer_set(&serf->core.timers, &serf->clock_wait.timer, serf->core.now);
+}
+
+static void check_done(struct serf *serf, const struct join *join)
+{
+    struct clock_wait *wait = &serf->clock_wait;
+    wait->is_checking = false;
+    wait->seeds_are_known = join->skipped > 0 && join->reached == 0 && !join->timed_out &&
+                            join->contacts_started == join->contact_count &&
+                            !join_has_unresolved(join);
+    wait->quiet_checks = join->new_members > 0 || join->timed_out ? 0 : wait->quiet_checks + 1;
+}
+
+/* Returns false if all live members have been asked already. */
+static bool ask_members(struct serf *serf)
+{
+    const struct member_table *table = &serf->core.table;
+    uint32_t *slot = &serf->clock_wait.next_slot;
+    uint32_t asked = 0;
+    for (; *slot < table->slot_count && asked < MEMBERS_PER_ROUND; ++*slot) {
+        if (*slot == serf->core.self || !member_is_live(member_at(table, *slot)))
+            continue;
+        struct endpoint address = member_endpoint(table, *slot);
+        swim_push_pull_with(serf->swim, &address);
+        asked++;
+    }
+    return asked > 0;
+}
+
+void clock_wait_ask(struct serf *serf)
+{
+    struct clock_wait *wait = &serf->clock_wait;
+    uint32_t peers = core_other_live_count(&serf->core);
+    if (peers == 0)
+        return;
+    bool has_asked = ask_members(serf);
+    if ((wait->seeds_are_known && !has_asked) || wait->quiet_checks >= QUIET_CHECKS_MAX) {
+        clock_wait_end(serf);
+        return;
+    }
+    uint64_t next_round = serf->core.now + round_interval * (1 + peers / MEMBERS_AT_FULL_RATE);
+    if (!timer_set(&serf->core.timers, &wait->timer, next_round)) {
+        clock_wait_end(serf);
+        return;
+    }
+    if (wait->is_checking)
+        return;
+    struct join *check = retry_join_new_check(serf, check_done);
+    wait->is_checking = check != NULL;
+    if (check)
+        join_end_if_done(serf, check);
+}

@@ -1,0 +1,174 @@
+/* Tests the events that a new member sends before it knows the event clock of its cluster. */
+#include "event_cluster.h"
+
+enum { OLD = 2, OTHER = OLD, SENDER = OLD + 1, BEYOND_THE_WINDOW = 4200 };
+
+static const uint64_t moment = 100 * NANOSECONDS_PER_MS;
+
+/* Returns an old cluster whose last event is "deploy v1". */
+static struct network *old_cluster(uint32_t earlier_events)
+{
+    struct network *network = cluster(OLD, NULL);
+    send_many(network, &network->hosts[0], "earlier", earlier_events);
+    deploy(network, &network->hosts[0], "v1");
+    return network;
+}
+
+/* Starts two members, which the service address leads only to each other. Returns the second. */
+static struct host *start_newcomers(struct network *network)
+{
+    network->service_target = start(network, OTHER, NULL);
+    struct host *sender = start(network, SENDER, NULL);
+    host_retry_join(network, sender, "serf", 0);
+    network_run(network, moment);
+    assert_int_equal(host_count(sender, STATUS_ALIVE), 2);
+    return sender;
+}
+
+static void route_to_the_cluster_soon(struct network *network)
+{
+    network_run(network, SECONDS(1));
+    network->service_target = &network->hosts[0];
+    network_run(network, SECONDS(10));
+}
+
+static void assert_all_ran(struct network *network, const char *event, uint32_t times)
+{
+    for (uint32_t i = 0; i < network->host_count; i++) {
+        assert_int_equal(runs(&network->hosts[i], event), times);
+        assert_int_equal(network->hosts[i].events_missed, 0);
+    }
+}
+
+TEST(events_of_a_newcomer_that_has_met_only_another_reach_the_old_members)
+{
+    static const uint32_t histories[] = {3, BEYOND_THE_WINDOW};
+    for (size_t i = 0; i < sizeof histories / sizeof *histories; i++) {
+        struct network *network = old_cluster(histories[i]);
+        struct host *sender = start_newcomers(network);
+        send_event(network, sender, "invalidate");
+        send_as(network, sender, "deploy", "v2", true);
+        route_to_the_cluster_soon(network);
+        network_run(network, SECONDS(200));
+        assert_all_ran(network, "invalidate", 1);
+        assert_all_ran(network, "deploy v2", 1);
+        network_free(network);
+    }
+}
+
+TEST(clock_from_an_old_snapshot_does_not_end_the_wait)
+{
+    struct network *network = old_cluster(3);
+    join(network, start(network, OTHER, NULL), 0);
+    network_run(network, SECONDS(5));
+    send_event(network, &network->hosts[0], "seen");
+    host_leave(network, &network->hosts[OTHER]);
+    network_run(network, SECONDS(10));
+    network_kill(network, &network->hosts[OTHER]);
+    send_many(network, &network->hosts[0], "later", 10);
+    deploy(network, &network->hosts[0], "v2");
+    send_as(network, start_newcomers(network), "deploy", "v3", true);
+    route_to_the_cluster_soon(network);
+    assert_all_ran(network, "deploy v3", 1);
+    network_free(network);
+}
+
+TEST(held_deploy_loses_to_a_later_one_and_the_other_events_still_arrive)
+{
+    struct network *network = old_cluster(BEYOND_THE_WINDOW);
+    struct host *sender = start_newcomers(network);
+    send_as(network, sender, "deploy", "v2", true);
+    send_event(network, sender, "invalidate");
+    network_run(network, moment);
+    send_as(network, &network->hosts[0], "deploy", "v3", true);
+    route_to_the_cluster_soon(network);
+    assert_all_ran(network, "invalidate", 1);
+    for (uint32_t i = 0; i < OLD; i++) {
+        assert_int_equal(runs(&network->hosts[i], "deploy v3"), 1);
+        assert_int_equal(runs(&network->hosts[i], "deploy v2"), 0);
+    }
+    network_free(network);
+}
+
+static bool sender_is_done(struct network *network)
+{
+    return network->hosts[SENDER].done_command != 0;
+}
+
+TEST(leave_and_stop_wait_for_held_events)
+{
+    for (int leaves = 0; leaves < 2; leaves++) {
+        struct network *network = old_cluster(3);
+        struct host *sender = start_newcomers(network);
+        send_as(network, sender, "deploy", "v2", true);
+        (leaves ? serf_leave : serf_flush_events)(sender->serf, network->now);
+        host_drain(network, sender);
+        network_run(network, SECONDS(1));
+        assert_false(sender_is_done(network));
+        network->service_target = &network->hosts[0];
+        assert_true(network_run_until(network, SECONDS(3), sender_is_done));
+        network_kill(network, sender);
+        network_run(network, SECONDS(5));
+        assert_all_ran(network, "deploy v2", 1);
+        network_free(network);
+    }
+}
+
+TEST(leave_gives_held_events_to_the_peers_if_the_clock_never_comes)
+{
+    struct network *network = old_cluster(3);
+    struct host *sender = start_newcomers(network);
+    partition(network, OLD);
+    network->service_target = &network->hosts[0];
+    send_event(network, sender, "invalidate");
+    host_leave(network, sender);
+    assert_true(network_run_until(network, SECONDS(8), sender_is_done));
+    assert_true(sender->done_ok);
+    assert_int_equal(runs(&network->hosts[OTHER], "invalidate"), 1);
+    assert_int_equal(host_sees(&network->hosts[OTHER], sender->name), STATUS_LEFT);
+    network_free(network);
+}
+
+TEST(tracked_event_of_a_newcomer_has_a_result_for_each_old_member)
+{
+    struct network *network = old_cluster(3);
+    struct host *sender = start_newcomers(network);
+    serf_user_event_tracked(sender->serf, network->now, span_text("deploy"), span_text("v2"), true,
+                            SECONDS(60));
+    host_drain(network, sender);
+    route_to_the_cluster_soon(network);
+    assert_true(sender_is_done(network) && sender->done_ok);
+    assert_all_ran(network, "deploy v2", 1);
+    assert_non_null(strstr(buffer_text(&sender->answers), "report n1 "));
+    assert_non_null(strstr(buffer_text(&sender->answers), "report n2 "));
+    assert_null(strstr(buffer_text(&sender->answers), "silent"));
+    network_free(network);
+}
+
+/* Returns how long the first event of a member that has just joined takes to reach the first host. */
+static uint64_t delay_after_join(struct network *network, const char *seed)
+{
+    struct host *sender = start(network, OLD, NULL);
+    network->service_target = &network->hosts[0];
+    host_retry_join(network, sender, seed, 0);
+    network_run(network, moment);
+    uint64_t sent = network->now;
+    send_event(network, sender, "hello");
+    while (runs(&network->hosts[0], "hello") == 0 && network->now < sent + SECONDS(60))
+        network_run(network, moment / 10);
+    uint64_t delay = network->now - sent;
+    network_free(network);
+    return delay;
+}
+
+TEST(event_does_not_wait_once_a_peer_has_shown_events)
+{
+    assert_true(delay_after_join(old_cluster(0), "serf") < moment);
+}
+
+TEST(very_first_event_waits_only_until_there_is_no_one_left_to_ask)
+{
+    assert_true(delay_after_join(cluster(OLD, NULL), "10.0.0.1") < 3 * moment);
+    assert_true(delay_after_join(cluster(OLD, NULL), "headless") < 3 * moment);
+    assert_true(delay_after_join(cluster(OLD, NULL), "serf") < SECONDS(5));
+}
