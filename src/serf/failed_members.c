@@ -83,6 +83,7 @@ static void merge_member(struct serf *serf, const struct failed_member *failed)
         return;
     member_set_status(table, member, STATUS_FAILED);
     core_set_member_age(&serf->core, member, failed->age * NANOSECONDS_PER_S);
+    last_tags_note_lost_contact(member_at(table, member));
     swim_note_failed(serf->swim, failed->name);
     serf_log(serf, LOG_LEVEL_INFO, "serf: Member had failed before: %.*s",
              SPAN_PRINT(failed->name));

@@ -311,6 +311,9 @@ uint32_t force_leave_start(struct serf *serf, struct span name, bool prune)
         return command_refuse_new(serf);
     uint32_t id = command->id;
     warn_about_target(serf, name);
+    uint32_t member = member_table_find(&serf->core.table, name);
+    if (member != MEMBER_NONE)
+        last_tags_note_force_leave(member_at(&serf->core.table, member));
     pass_status_time(serf, name);
     skip_push_pull_increments(serf, name);
     struct leave_intent intent = {.ltime = serf->clocks.member, .node = name, .prune = prune};

@@ -1,6 +1,7 @@
 foreach name : [
     'test_bad_input',
     'test_brief_push_pull',
+    'test_clock_wait',
     'test_cluster_formation',
     'test_coalescing_across_restarts',
     'test_counting',
@@ -19,6 +20,7 @@ foreach name : [
     'test_key_distribution',
     'test_large_events',
     'test_large_tags',
+    'test_last_tags',
     'test_leases',
     'test_leaving',
     'test_list_trust',

@@ -122,3 +122,25 @@ def test_each_failure_in_the_backlog_of_a_paused_member_may_cause_a_reset():
 
 def test_a_newcomer_whose_clock_gossip_has_advanced_is_not_another_cluster():
     assert_passes("newcomer-with-a-clock", 1798994846688)
+
+
+@pytest.mark.parametrize("seed", [10, 53])
+def test_the_deploy_of_a_newcomer_that_has_met_only_newcomers_reaches_the_old_members(seed):
+    assert_passes("newcomers-deploy", seed)
+
+
+def test_a_member_that_has_missed_a_drain_does_not_rely_on_the_older_tags():
+    assert_passes("missed-drain", 1)
+
+
+@pytest.mark.parametrize("seed", [11, 12])
+def test_a_resumed_member_spreads_no_old_leave_and_relies_on_no_old_tags(seed):
+    assert_passes("leave-from-a-backlog", seed)
+
+
+def test_a_leave_that_few_members_remember_takes_several_push_pulls_to_spread():
+    assert_passes("leave-from-a-backlog", 7)
+
+
+def test_a_member_that_has_missed_a_return_knows_nothing_of_the_next_leave():
+    assert_passes("leave-from-a-backlog", 8)

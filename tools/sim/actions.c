@@ -98,6 +98,10 @@ void simulation_cross_check(struct simulation *simulation)
             bool known = serf_find_member(machine->serf, span_text(name), &member);
             checker_compare(simulation->checker, simulation->now, machine->number, k,
                             known ? member.status : STATUS_NONE);
+            if (known && member.status == STATUS_LEFT)
+                checker_last_tags(simulation->checker, simulation->now, machine->number, k,
+                                  tag_version_of(member.meta), member.missed_tags);
         }
     }
+    checker_last_tags_finish(simulation->checker, simulation->now);
 }

@@ -43,5 +43,6 @@ struct bounds bounds_for(const struct serf_config *config, uint32_t members, uin
     bounds.healing = 2 * bounds.spread + bounds.repair;
     bounds.reconnect = USUAL_HEALING_S * NANOSECONDS_PER_S;
     bounds.move = bounds.crash + swim->gossip_to_the_dead_time + members * swim->probe_interval;
+    bounds.missed_leave = log2_ceiling(members) * bounds.repair;
     return bounds;
 }

@@ -21,7 +21,10 @@
  *              repair reaches the members that missed one.
  *   move       For a member that returns at another address: the crash bound of its previous
  *              instance, gossip_to_the_dead_time, and the rest of the probe round at whose end the
- *              dead name is reaped (memberlist, 7.4). */
+ *              dead name is reaped (memberlist, 7.4).
+ *   missed leave  A leave whose gossip has ended spreads only by the periodic push/pull. Restarted
+ *              members no longer list it, so it may start from a single member, and takes log2(N)
+ *              repairs to reach the rest. */
 #ifndef SIM_BOUNDS_H
 #define SIM_BOUNDS_H
 
@@ -35,7 +38,7 @@ enum {
 
 struct bounds { /* nanoseconds */
     uint64_t spread, repair, suspicion;
-    uint64_t crash, healing, reconnect, move;
+    uint64_t crash, healing, reconnect, move, missed_leave;
 };
 
 /* Computes the bounds. `longest_delay` is the one-way latency of the slowest link. */

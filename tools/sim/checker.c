@@ -22,6 +22,7 @@ const char *invariant_name(enum invariant invariant)
         [INVARIANT_FALSE_FAILURE] = "false failure",
         [INVARIANT_CRASH_KNOWN] = "crash known",
         [INVARIANT_LEAVE_KNOWN] = "leave known",
+        [INVARIANT_LAST_TAGS] = "last tags",
         [INVARIANT_RESURRECTION] = "resurrection",
         [INVARIANT_OLD_LEAVE] = "old leave",
         [INVARIANT_STALE_LEAVING] = "stale leaving",
@@ -120,7 +121,8 @@ static uint64_t due(const struct checker *checker, enum check check)
                                 checker->last_start, checker->last_change};
     const uint64_t bounds[] = {checker->bounds.crash, checker_healing_bound(checker),
                                checker_settle_bound(checker)};
-    return later(changes[check], checker->healthy_since) + bounds[check];
+    uint64_t extension = check == CHECK_AGREEMENT ? checker->leave_extension : 0;
+    return later(changes[check], checker->healthy_since) + bounds[check] + extension;
 }
 
 uint64_t checker_next(const struct checker *checker)
@@ -209,6 +211,7 @@ static void note_convergence(struct checker *checker, uint64_t now)
 static void change(struct checker *checker, uint64_t now)
 {
     checker->last_change = now;
+    checker->leave_extension = 0;
     checker->checked[CHECK_AGREEMENT] = false;
     checker->agrees = view_table_agrees(&checker->views);
     note_healing(checker, now);
@@ -252,6 +255,7 @@ static void end_instance(struct checker *checker, uint64_t now, uint32_t member,
     checker->instances[member].stays_failed = views[STATUS_FAILED] + views[STATUS_LEFT] == 0;
     checker->instances[member].ended = now;
     checker->instances[member].detected = false;
+    checker->instances[member].has_left_by_itself = truth == TRUTH_LEFT;
     checker->last_crash = now;
     checker->checked[CHECK_CRASHES] = false;
     change(checker, now);
@@ -299,6 +303,7 @@ void checker_faults_ended(struct checker *checker, uint64_t now)
 {
     checker->healthy = true;
     checker->healthy_since = now;
+    checker->leave_extension = 0;
     memset(checker->checked, false, sizeof checker->checked);
     checker->agrees = view_table_agrees(&checker->views);
     if (checker->agrees)
@@ -567,6 +572,34 @@ void checker_compare(struct checker *checker, uint64_t now, uint32_t viewer, uin
                         member_status_name(status), member_status_name(reported));
 }
 
+void checker_last_tags(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t subject,
+                       uint32_t tag_version, bool missed_tags)
+{
+    const struct view_subject *truth = &checker->views.subjects[subject];
+    uint64_t leave_began = checker->instances[subject].leave_began;
+    if (truth->truth != TRUTH_LEFT || !checker->instances[subject].has_left_by_itself)
+        return;
+    bool is_stale = tag_version % TAG_VERSIONS != truth->tag_version;
+    bool is_witness =
+        truth->witnesses > 0 && checker->instances[viewer].started + join_allowance < leave_began;
+    checker->instances[subject].has_witness |= is_witness;
+    checker->instances[subject].tags_are_used |= !missed_tags;
+    if (is_stale)
+        checker_note_active(checker, INVARIANT_LAST_TAGS);
+    if (is_stale && !missed_tags)
+        checker_violate(
+            checker, INVARIANT_LAST_TAGS, now, viewer, subject,
+            "it has missed the last tags of a member that left, and relies on older ones");
+}
+
+void checker_last_tags_finish(struct checker *checker, uint64_t now)
+{
+    for (uint32_t i = 0; i < checker->member_count; i++)
+        if (checker->instances[i].has_witness && !checker->instances[i].tags_are_used)
+            checker_violate(checker, INVARIANT_LAST_TAGS, now, CHECKER_NO_MEMBER, i,
+                            "members have seen it leave, but none relies on its tags");
+}
+
 /* --- verdicts --- */
 
 /* Returns a running member that lists `subject` with this status, or CHECKER_NO_MEMBER. */
@@ -642,9 +675,15 @@ static void check_agreement(struct checker *checker, uint64_t now, const char *w
 
 static void check_settled(struct checker *checker, uint64_t now)
 {
+    if (checker->settle_bound == 0 && checker->leave_extension < checker->bounds.missed_leave &&
+        view_table_lacks_only_missed_leaves(&checker->views)) {
+        checker->leave_extension = checker->bounds.missed_leave;
+        checker->checked[CHECK_AGREEMENT] = false;
+        return;
+    }
     char when[80];
     snprintf(when, sizeof when, "%.1f s (the bound) after the last change",
-             seconds(checker_settle_bound(checker)));
+             seconds(checker_settle_bound(checker) + checker->leave_extension));
     check_agreement(checker, now, when);
 }
 

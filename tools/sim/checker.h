@@ -13,7 +13,10 @@
  *   leave known      Agreement requires that no member lists one that has left as failed, if any
  *                    running member lists it as left, or was running during a leave that began in
  *                    agreement and met no fault. The first is not enough if a member has missed both
- *                    the leave's intent and the join before it.
+ *                    the leave's intent and the join before it. A leave during a fault gets more time.
+ *   last tags        At the end, a member that lists another as left has that one's last tags, or
+ *                    knows that it may not. It would otherwise report a drained service as down.
+ *                    If any member must have heard the leave, some member relies on the tags.
  *   resurrection     A dead member that is listed as left is never declared alive. Neither is one
  *                    that is listed as failed, unless it was listed so before it died, at a
  *                    previous address or by an isolated member, or a fault of the links or a clock,
@@ -159,6 +162,9 @@ enum member_status view_table_status(const struct view_table *table, uint32_t vi
 bool view_table_is_right(const struct view_table *table, uint32_t viewer, uint32_t subject);
 /* Returns whether a running member knows, or must know, that the member has left. */
 bool view_table_leave_is_known(const struct view_table *table, uint32_t member);
+/* Returns whether there are wrong views, and all of them list a member as failed that has left during
+ * a fault. */
+bool view_table_lacks_only_missed_leaves(const struct view_table *table);
 /* Returns whether all views that count are correct. */
 bool view_table_agrees(const struct view_table *table);
 
@@ -167,6 +173,7 @@ enum invariant {
     INVARIANT_FALSE_FAILURE,
     INVARIANT_CRASH_KNOWN,
     INVARIANT_LEAVE_KNOWN,
+    INVARIANT_LAST_TAGS,
     INVARIANT_RESURRECTION,
     INVARIANT_OLD_LEAVE,
     INVARIANT_STALE_LEAVING,
@@ -204,8 +211,10 @@ struct checker_instance { /* a member's current or most recent instance */
     uint64_t agreed_at;   /* the first agreement since its start and the last fault, or 0 */
     uint64_t leave_began; /* if all views agreed then, on a healthy network; otherwise 0 */
     bool stays_failed;    /* No member listed it as gone before it ended, or provisionally. */
-    bool detected;        /* No member has listed it as alive since its crash. */
-    uint64_t clocks[4];   /* last seen incarnation and three Lamport clocks */
+    bool has_witness, tags_are_used; /* as found by checker_last_tags */
+    bool has_left_by_itself;         /* and not by a force-leave */
+    bool detected;                   /* No member has listed it as alive since its crash. */
+    uint64_t clocks[4];              /* last seen incarnation and three Lamport clocks */
     /* Owned; when each viewer last saw it join. NULL until one of its instances has left. */
     uint64_t *joined_at;
 };
@@ -244,6 +253,7 @@ struct checker {
     uint32_t member_count;
     struct bounds bounds;
     uint64_t settle_bound;    /* 0 for the longer of the crash and healing bounds */
+    uint64_t leave_extension; /* of the latter, while only a missed leave has yet to spread */
     uint64_t update_deadline; /* for a change of tags to reach each member; 0 for no limit */
     struct checker_limits limits;
     struct expectations expect;
@@ -308,6 +318,12 @@ void checker_stats(struct checker *checker, uint64_t now, uint32_t viewer,
 /* Compares one entry of a process's member list with the member events that it has delivered. */
 void checker_compare(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t subject,
                      enum member_status status);
+
+/* Checks the tags with which `viewer` lists a member as left, at the end of the run. */
+void checker_last_tags(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t subject,
+                       uint32_t tag_version, bool missed_tags);
+/* Call it after that has been done for all viewers. */
+void checker_last_tags_finish(struct checker *checker, uint64_t now);
 
 /* --- verdicts --- */
 

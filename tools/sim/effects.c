@@ -92,8 +92,7 @@ static void resolve(struct simulation *simulation, struct machine *machine,
     simulation_push(simulation, simulation->now + NAME_DELAY, SIM_EVENT_RESOLVED, resolution);
 }
 
-/* Returns the number in a member's tag "v", or 0 without that tag. */
-static uint32_t tag_version_of(struct span meta)
+uint32_t tag_version_of(struct span meta)
 {
     struct tag_reader reader;
     struct span key, value;

@@ -230,6 +230,7 @@ static struct bounds widest_bounds(const struct simulation_config *config, const
         widest.reconnect = larger(widest.reconnect, bounds.reconnect);
         widest.healing = larger(widest.healing, bounds.healing);
         widest.move = larger(widest.move, bounds.move);
+        widest.missed_leave = larger(widest.missed_leave, bounds.missed_leave);
     }
     return widest;
 }

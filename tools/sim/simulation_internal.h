@@ -83,6 +83,8 @@ void sim_trace_line(const struct simulation *simulation, uint32_t member, const 
 
 /* Performs the core's effects, checks its invariants, and schedules its next wake-up. */
 void machine_drain(struct simulation *simulation, struct machine *machine);
+/* Returns the number in a member's tag "v", or 0 without that tag. */
+uint32_t tag_version_of(struct span meta);
 /* Returns a running member's record of another, or NULL. */
 const struct member_record *simulation_find_record(const struct simulation *simulation,
                                                    uint32_t viewer, uint32_t subject);

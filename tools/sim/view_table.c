@@ -63,6 +63,18 @@ bool view_table_agrees(const struct view_table *table)
            table->current_sum == (uint64_t)table->running * table->running;
 }
 
+bool view_table_lacks_only_missed_leaves(const struct view_table *table)
+{
+    uint64_t missed = 0;
+    for (uint32_t i = 0; i < table->member_count; i++) {
+        const struct view_subject *subject = &table->subjects[i];
+        if (subject->truth == TRUTH_LEFT && subject->witnesses == 0 && leave_is_known(subject))
+            missed += subject->views[STATUS_FAILED];
+    }
+    return missed > 0 && missed == table->wrong_rest &&
+           table->current_sum == (uint64_t)table->running * table->running;
+}
+
 /* Removes a member from the totals. Every change of its truth or of a view of it is wrapped between
  * this and the next function. */
 static void take_out(struct view_table *table, const struct view_subject *subject)
@@ -110,6 +122,8 @@ void view_table_set_truth(struct view_table *table, uint32_t member, enum truth 
     subject->truth = truth;
     subject->witnesses = 0;
     subject->leave_is_undated &= truth != TRUTH_RUNNING;
+    /* A member that has missed the return lists an earlier leave, and knows nothing of this one. */
+    subject->leave_is_undated |= truth == TRUTH_LEAVING && subject->views[STATUS_LEFT] > 0;
     put_back(table, subject);
 }
 

@@ -1,6 +1,7 @@
 /* The rules for a process that runs late. */
 #include "process_stall.h"
 
+#include "last_tags.h"
 #include "swim_internal.h"
 
 #include <assert.h>
@@ -32,6 +33,8 @@ void swim_report_pause(struct swim *swim, uint64_t duration)
     if (duration <= pause_threshold || swim->config.push_pull_interval == 0 ||
         !swim_rule_enabled(swim, SWIM_RULE_PAUSE_RECOVERY))
         return;
+    last_tags_note_outage(swim->core, duration);
+    swim->backlog_until = swim->core->now + swim->config.gossip_interval;
     const struct member_table *table = &swim->core->table;
     for (uint32_t member = 0; member < table->slot_count; member++) {
         struct member_record *record = member_at(table, member);

@@ -13,7 +13,8 @@ static const struct bounds bounds = {.spread = SECONDS(1),
                                      .suspicion = SECONDS(10),
                                      .crash = SECONDS(20),
                                      .healing = SECONDS(40),
-                                     .move = SECONDS(50)};
+                                     .move = SECONDS(50),
+                                     .missed_leave = SECONDS(15)};
 static const struct checker_limits limits = {
     .serf_queue = 100, .membership = MEMBERS, .relays = 10, .streams = 8};
 static struct checker *checker;
@@ -484,8 +485,31 @@ TEST_F(disagreement_between_left_and_failed_is_caught, begin, end)
     begin_link_fault();
     leave_heard_by(2);
     checker_faults_ended(checker, now);
-    advance(SECONDS(40));
+    advance(SECONDS(54));
+    assert_false(checker->violation.found);
+    advance(SECONDS(1));
     assert_violated(INVARIANT_LEAVE_KNOWN, 2, 4);
+}
+
+TEST_F(reliance_on_older_tags_of_a_member_that_has_left_is_caught, begin, end)
+{
+    checker_tags_changed(checker, now, 4, 1);
+    leave_heard_by(4);
+    checker_last_tags(checker, now, 0, 4, 1, false);
+    checker_last_tags(checker, now, 1, 4, 0, true);
+    assert_false(checker->violation.found);
+    checker_last_tags(checker, now, 2, 4, 0, false);
+    assert_violated(INVARIANT_LAST_TAGS, 2, 4);
+}
+
+TEST_F(undisturbed_leave_whose_tags_no_member_relies_on_is_caught, begin, end)
+{
+    advance(SECONDS(60));
+    leave_heard_by(4);
+    for (uint32_t viewer = 0; viewer < 4; viewer++)
+        checker_last_tags(checker, now, viewer, 4, 0, true);
+    checker_last_tags_finish(checker, now);
+    assert_violated(INVARIANT_LAST_TAGS, CHECKER_NO_MEMBER, 4);
 }
 
 TEST_F(undisturbed_leave_that_all_list_as_a_failure_is_caught, begin, end)

@@ -186,6 +186,17 @@ TEST_F(maintenance_after_a_scale_down_is_not_an_outage, set_up, tear_down)
     assert_int_equal(census.service_count, 0);
 }
 
+TEST_F(a_leave_whose_last_tags_are_missing_counts_as_drained, set_up, tear_down)
+{
+    set('c', STATUS_LEFT, "svc:db=1:passing");
+    expect_after(1, "");
+    set('b', STATUS_LEFT, "svc:db=1:passing");
+    members[1].missed_tags = true;
+    expect_after(1, "");
+    expect_after(60, "");
+    assert_int_equal(census.service_count, 0);
+}
+
 TEST_F(earlier_maintenance_does_not_excuse_the_loss_of_the_last_instance, set_up, tear_down)
 {
     set('b', STATUS_LEFT, "svc:db=1:maint");
