@@ -3,7 +3,7 @@
 .DEFAULT_GOAL := build
 .PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart clients \
     dist format lint test-packaging test-machines test-asan test-ci test-all release-check bench bench-lease fuzz soak \
-    sim-search bed-search mutate proof screenshot coverage
+    search sim-search bed-search mutate proof screenshot coverage
 
 # On Debian and Ubuntu, the system's programs come first, because another Python in the PATH would lack the modules.
 debian_bin := $(shell grep -qsx -e ID=debian -e ID=ubuntu /etc/os-release && command -v apt-get >/dev/null && echo /usr/bin)
@@ -217,6 +217,12 @@ soak: ## random clients, reloads, crashes and key changes for T seconds: make so
 	@tools/install-packages build cluster bench
 	@tools/unpack-serf
 	@SOAK_SECONDS=$(or $(T),60) SOAK_SEED=$(or $(SEED),$$(date +%s)) $(PYTHON) tools/run-tests soak
+
+search: ## simulate faults, routine lives, jobs and deploys from a fresh seed for T seconds (600): make search T=3600
+	@$(MAKE) --no-print-directory build
+	@ninja -C build tests/unit/agent/jobs/test_job_promises tests/unit/cli/test_deploy_promises tests/unit/cli/test_rollout_promises
+	@$(PYTHON) tools/run-searches --seconds $(search_seconds) $(if $(SEED),--seed $(SEED)) $(if $(JOBS),--jobs $(JOBS)) \
+	    $(if $(ONLY),--only $(ONLY))
 
 sim-search: ## simulate random scenarios for T seconds (600): make sim-search T=3600
 	@$(MAKE) --no-print-directory build

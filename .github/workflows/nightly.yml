@@ -1,5 +1,5 @@
-# Runs what .ci/run leaves out for lack of time: all tests under the sanitizers, live fuzzing, and the README's machines
-# with an optimized package.
+# Runs what .ci/run leaves out for lack of time: all tests under the sanitizers, live fuzzing, the searches from a
+# fresh seed, and the README's machines with an optimized package.
 name: nightly
 
 on:
@@ -18,6 +18,7 @@ jobs:
         command:
           - make test-asan
           - make fuzz T=120
+          - make search T=1800
           - make test-machines
     uses: ./.github/workflows/debian.yml
     with:
