@@ -1,5 +1,5 @@
 # Rotates the key of the cluster `shop` on the first of each month, without restarting a pod. It rewrites the keyring's
-# Secret, which no other tool may manage. If a run fails, the next one resumes it. docs/sidecar.md is the manual.
+# Secret, which no other tool may manage. If a run fails, the next one resumes it. docs/encryption.md is the manual.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: shop-key-rotation}

@@ -1,4 +1,4 @@
-# An unmodified client that reaches the service `web` through a proxy in its own pod. docs/sidecar.md explains it.
+# An unmodified client that reaches the service `web` through a proxy in its own pod. See README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,4 @@
-"""Follows docs/removing.md with real agents. Afterward, nothing is left of what was removed."""
+"""Follows docs/maintenance.md with real agents. Afterward, nothing is left of what was removed."""
 
 import json
 import re
@@ -14,7 +14,7 @@ from diagnosis import findings, member
 from jobs import Job, Watches
 from manual import code_block
 
-PAGE = (REPOSITORY / "docs/removing.md").read_text("utf-8")
+PAGE = (REPOSITORY / "docs/maintenance.md").read_text("utf-8")
 GRACE_SECONDS = 30
 
 

@@ -423,8 +423,8 @@ def test_one_worker_runs_the_job_through_a_rollout_a_scale_down_and_a_lost_node(
 
 # --- docs/kubernetes.md ---
 
-# These need kind, a registry or the Prometheus operator, or wait out a key rotation, which test_real_cluster.py covers.
-NOT_RUN = re.compile(r"docker |kind |make |.*/overlays/monitoring|kubectl (wait|logs) .*rotate-now")
+# These need kind, a registry or the Prometheus operator.
+NOT_RUN = re.compile(r"docker |kind |make |.*/overlays/monitoring")
 
 
 @pytest.mark.slow

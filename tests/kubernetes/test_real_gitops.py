@@ -238,13 +238,13 @@ def test_the_manual_s_rotation_at_the_secret_s_source_keeps_one_cluster(kubernet
     (tmp_path / "kubernetes").symlink_to(DIRECTORY)
     (tmp_path / "my-serf").mkdir()
     (tmp_path / "my-serf/kustomization.yaml").write_text(
-        f"namespace: {namespace.name}\n" + code_block("kubernetes.md", "a managed Secret"), "utf-8")
+        f"namespace: {namespace.name}\n" + code_block("encryption.md", "a managed Secret"), "utf-8")
     sync_keyring(namespace, keys["OLD"])
     sync(kubernetes, must("kustomize", "build", tmp_path / "my-serf"))
     assert not namespace.get("cronjobs")["items"]
     pods = check_one_cluster(namespace, "deployment/serf", "installed")
 
-    section = sections("kubernetes.md")["Encryption"]
+    section = sections("encryption.md")["Rotate keys on Kubernetes"]
     for step, names in re.findall(r"(?m)^\| (\d) \| `(\[.*\])`", section):
         sync_keyring(namespace, *(keys[name] for name in json.loads(names)))
         namespace.must("rollout", "restart", "deployment/serf")

@@ -162,7 +162,7 @@ def test_the_cron_job_rotates_the_key_without_a_rollout(namespaces, ledger, tmp_
     application = route(tmp_path, life.application.container, KEYRING)
     application.add_rotation(ROTATION.read_text("utf-8").replace("rotate-key ", "rotate-key -settle=3s -wait=3s "))
     application.deploy(namespace)
-    namespace.must(*re.search(r"\$ kubectl (create job .*)", PAGE)[1].split())
+    namespace.must(*re.search(r"\$ kubectl (create job .*/shop-.*)", PAGE)[1].split())
     namespace.must("wait", "--for=condition=complete", "job/rotate-now", "--timeout=150s")
     assert "failed" not in namespace.get("job", "rotate-now")["status"]
     assert namespace.wait_one_cluster() == pods
@@ -278,8 +278,8 @@ def test_no_pod_starts_without_a_key_and_a_job_joins_with_it(namespaces, tmp_pat
                      lambda pod: "serf keygen" in namespace.kubectl("logs", pod, "--container=serf").stdout)
 
     namespace.must("delete", "secret", KEYRING_SECRET)
-    reader = Reader(namespace, "docs/sidecar.md", tmp_path)
-    reader.run(reader.commands[0])
+    reader = Reader(namespace, "docs/encryption.md", tmp_path)
+    reader.run(next(command for command in reader.commands if KEYRING_SECRET in command))
     namespace.wait_rolled_out(WORKLOAD)
     pod = min(namespace.wait_one_cluster())
     assert "Encrypted: true" in namespace.must("logs", pod, "--container=serf")

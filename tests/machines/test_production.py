@@ -268,7 +268,7 @@ def test_a_crashed_machine_leaves_the_load_balancer_and_returns_by_itself(site):
 def test_a_dead_machine_can_be_pruned_as_the_manual_says_and_replaced_under_its_name(site):
     site.webs[1].power_off(graceful=False)
     site.wait_states("passing", "down")
-    site.type(site.lb, code_block("removing.md", "xargs"))
+    site.type(site.lb, code_block("maintenance.md", "xargs"))
     wait_until(lambda: "web-2" not in site.webs[0].must("sudo serf members"), "web-2 is gone from the other member too")
     (site.webs[1].root / "var/lib/serf/snapshot").unlink()
     site.webs[1].boot()

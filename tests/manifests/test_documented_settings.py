@@ -86,7 +86,7 @@ def test_a_job_that_crashes_keeps_its_containers_running_and_raises_the_document
     containers = [run_recipe(pod, "false") for pod in replicas]
     wait_until(lambda: 'alertname="SerfJobFailing"' in alerts(tmp_path, *replicas), "the alert", timeout_after(20))
     assert [container.poll() for container in containers] == [None, None]
-    assert "`SerfJobFailing`" in sections("sidecar.md")["Run `serf` in the application's container"]
+    assert "`SerfJobFailing`" in sections("sidecar-operations.md")["Run `serf` in the application's container"]
 
 
 # --- scaling to zero ---

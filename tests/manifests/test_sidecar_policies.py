@@ -61,4 +61,4 @@ def test_every_route_of_the_guide_ends_with_a_look_at_the_members():
     endings = [text.rpartition("\n\n")[2] for text in routes]
     assert len(endings) == 4 and all("(#check-the-cluster)" in text for text in endings)
     check = sections("sidecar.md")["Check the cluster"]
-    assert "-- serf members`" in check and "(#network-policies)" in check
+    assert "-- serf members`" in check and "(sidecar-operations.md#network-policies)" in check

@@ -24,6 +24,7 @@ from prometheus import parse_page
 from sidecar_routes import KEYRING, KEYRING_SECRET, REPLICAS, VARIABLE, VARIABLE_SECRET
 
 REPORTED_AFTER_S = 110  # The kubelet takes up to 90 s to update a mounted Secret, and the agent reads it twice.
+ROTATION = "Rotate keys on Kubernetes"  # the section of docs/encryption.md
 STALE_ALERT = 'alertname="SerfKeyringSourceStale"'
 
 
@@ -67,7 +68,7 @@ class KeyLife:
     def run_with_spare_key(self):
         """Rolls out each version of the Secret, and then restores the previous one."""
         versions = [json.loads(names) for names in
-                    re.findall(r"(?m)^\| [A-Z].* \| `(\[.*\])` \|$", sections("kubernetes.md")["Encryption"])]
+                    re.findall(r"(?m)^\| [A-Z].* \| `(\[.*\])` \|$", sections("encryption.md")[ROTATION])]
         assert len({names[0] for names in versions}) == len(versions) == 3
         self.start_encrypted(versions[0][0])
         for names in (*versions, versions[-2]):
@@ -108,7 +109,7 @@ class KeyLife:
         self.check_keys("OLD")
 
     def rotate(self):
-        for names in steps_of("kubernetes.md", "Encryption"):
+        for names in steps_of("encryption.md", ROTATION):
             self.step(self.set_keyring, *json.loads(names.strip("`")))
             self.step(self.application.restart)
         self.check_keys("NEW")

@@ -1,4 +1,4 @@
-"""Applications with the sidecar, written as docs/sidecar.md tells users to write them."""
+"""Applications with the sidecar, written as the manual tells users to write them."""
 
 import copy
 import json
@@ -11,7 +11,8 @@ from manifests import DIRECTORY, must, parse, pod_of, problems
 
 LIBRARY = DIRECTORY / "helm/cserf-sidecar"
 THIRD_PARTY_DEPLOYMENT = REPOSITORY / "tests/support/third_party_deployment.tpl"
-PAGE = (REPOSITORY / "docs/sidecar.md").read_text("utf-8")
+PAGES = ("docs/sidecar.md", "docs/sidecar-operations.md", "docs/encryption.md")
+PAGE = "\n".join((REPOSITORY / page).read_text("utf-8") for page in PAGES)
 KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
 SELECTED = {"cserf/sidecar": "true"}
 POD = {"metadata": {"labels": {"app.kubernetes.io/name": "shop"}},

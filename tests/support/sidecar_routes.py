@@ -1,4 +1,4 @@
-"""One application by each of the three routes of docs/sidecar.md, with that page's recipes for keys and network policies."""
+"""One application by each of the three routes of docs/sidecar.md, with the manual's recipes for keys and network policies."""
 
 import json
 import re

@@ -1,5 +1,5 @@
 # Encrypts the sidecar's gossip with keyring.json from the Secret CLUSTER-serf-sidecar-keyring. List it after
-# ../app-sidecar, or after ../sidecar, whose cluster is named `sidecar`. docs/sidecar.md is the manual.
+# ../app-sidecar, or after ../sidecar, whose cluster is named `sidecar`. docs/encryption.md is the manual.
 #
 # A mounted Secret is read-only, so the agent works on a copy in memory. Only the agent mounts the two volumes. The Secret
 # keeps its default mode, because a stricter one needs an fsGroup, which would also apply to the application's volumes.
