@@ -419,6 +419,10 @@ enum member_list_state serf_member_list_state(const struct serf *serf);
  * A state that leaves out large tags does not count. */
 bool serf_knows_only_gossip(const struct serf *serf);
 
+/* Returns whether peers have shown that an earlier process with this name ended without a leave. A
+ * later message can change the answer either way. */
+bool serf_previous_instance_has_crashed(const struct serf *serf);
+
 /* A seed address at which an agent answers that is not in this cluster (seed_members.h). */
 struct foreign_seed {
     struct endpoint address;

@@ -517,11 +517,11 @@ TEST(a_machine_that_was_suspended_asks_others_who_lives)
 {
     struct network *network = cluster(4, NULL);
     struct host *host = &network->hosts[0];
-    for (uint64_t slept = 20; slept <= 60; slept += 40) {
+    for (uint64_t slept = 2; slept <= 20; slept += 18) {
         buffer_reset(&host->log);
         network->clock_ahead += slept;
         network_run(network, SECONDS(2));
-        assert_int_equal(host_logged(host, "Initiating push/pull sync"), slept > 30);
+        assert_int_equal(host_logged(host, "Initiating push/pull sync"), slept > 5);
     }
     network_free(network);
 }

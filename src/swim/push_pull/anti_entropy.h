@@ -53,7 +53,7 @@ void anti_entropy_note_exchange(struct swim *swim);
  * if the peer agrees on them. */
 bool anti_entropy_list_is_due(const struct swim *swim, uint64_t size);
 
-/* Notes that all members have become unconfirmed after a pause of the local process. */
+/* Notes that the local process has paused for so long that it may have missed updates. */
 void anti_entropy_note_pause(struct swim *swim);
 
 void anti_entropy_on_periodic_timer(struct swim *swim);

@@ -143,7 +143,8 @@ static bool is_other_instance(const struct swim *swim, const struct push_node_st
 
 /* A member that knew no peers rebroadcasts nothing of what it learns. Its only possible recipients
  * are the members in this very state, which know each other already or will through anti-entropy.
- * Otherwise every new member would gossip the whole cluster back to the cluster. */
+ * Otherwise every new member would gossip the whole cluster back to the cluster. Nor is a suspect
+ * member announced as alive, because others may have reaped it. */
 static void apply_alive(struct swim *swim, struct swim_stream *stream,
                         const struct push_node_state *node)
 {
@@ -156,8 +157,8 @@ static void apply_alive(struct swim *swim, struct swim_stream *stream,
         .versions = node->versions,
     };
     uint32_t dropped_before = swim->dropped_alives;
-    stream->push_pull.new_members +=
-        state_apply_alive(swim, &stream->remote, &alive, !stream->push_pull.was_alone);
+    bool rebroadcast = !stream->push_pull.was_alone && node->state == NODE_ALIVE;
+    stream->push_pull.new_members += state_apply_alive(swim, &stream->remote, &alive, rebroadcast);
     stream->push_pull.merge.is_incomplete |= swim->dropped_alives != dropped_before;
 }
 
@@ -188,6 +189,14 @@ static void apply_left(struct swim *swim, const struct push_node_state *node)
         state_apply_dead(swim, &left);
 }
 
+/* To an older member, an unknown suspect is more likely one that it has reaped. A new one may have
+ * met other new members first, so it need not be alone. */
+static bool is_new_member(const struct swim *swim, const struct swim_stream *stream)
+{
+    return stream->push_pull.was_alone ||
+           swim->core->now - swim->core->epoch < swim->config.gossip_to_the_dead_time;
+}
+
 static void apply_node(struct swim *swim, struct swim_stream *stream,
                        const struct push_node_state *node)
 {
@@ -197,7 +206,7 @@ static void apply_node(struct swim *swim, struct swim_stream *stream,
         break;
     case NODE_SUSPECT:
         /* Suspect messages about unknown members are ignored, so a new member adds it first. */
-        if (stream->push_pull.was_alone && swim_find_member(swim, node->name) == MEMBER_NONE)
+        if (is_new_member(swim, stream) && swim_find_member(swim, node->name) == MEMBER_NONE)
             apply_alive(swim, stream, node);
         apply_suspect_or_dead(swim, &stream->push_pull.merge, node);
         break;
@@ -258,6 +267,7 @@ static void finish_merge(struct swim *swim, struct swim_stream *stream)
     if (stream->kind == STREAM_KIND_JOIN)
         stream_report_join(swim, stream,
                            stream->push_pull.merge.is_incomplete ? "out of memory" : NULL);
+    previous_instance_on_push_pull(swim);
     introduce_groups(swim, &stream->push_pull);
     anti_entropy_note_exchange(swim);
     anti_entropy_follow_up(swim, stream, state);

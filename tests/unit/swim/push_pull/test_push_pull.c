@@ -207,11 +207,15 @@ TEST(dead_entry_for_self_at_another_address_is_refuted_and_probed)
 
 /* The member died during a partition and the cluster has reaped it, but this peer has not detected
  * the failure yet. */
-TEST(unknown_suspect_is_added_only_by_a_member_without_peers)
+TEST(unknown_suspect_is_added_only_by_a_member_that_is_new_or_without_peers)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_receive_state(node, 5, 1, NODE_SUSPECT);
     assert_int_equal(swim_node_state_of(node, 5), NODE_SUSPECT);
+    swim_node_receive_state(node, 7, 1, NODE_SUSPECT);
+    assert_int_equal(swim_node_state_of(node, 7), NODE_SUSPECT);
+    swim_node_run(node, 30 * NANOSECONDS_PER_S);
+    swim_node_receive_state(node, 8, 1, NODE_ALIVE);
     swim_node_receive_state(node, 6, 1, NODE_SUSPECT);
     assert_int_equal(member_table_find(&node->core.table, span_text("m6")), MEMBER_NONE);
     swim_node_free(node);
