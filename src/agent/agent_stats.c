@@ -207,6 +207,7 @@ void agent_local_health(void *context, struct local_health *health)
         .needs_large_tags = agent->tags.needs_large,
         .misplaced_listeners = agent->listener_audit.confirmed,
         .awaiting_restart = agent->awaiting_restart,
+        .job_warnings = api_server_job_warnings(agent->api),
         .releases = agent->versions.releases,
         .release_count = agent->versions.count,
     };

@@ -74,6 +74,12 @@ bool text_map_set(struct text_map *map, struct span key, struct span value)
     return true;
 }
 
+const char *text_map_find(const struct text_map *map, struct span key)
+{
+    size_t position;
+    return map_find(map, key, &position) ? map->pairs[position].value : NULL;
+}
+
 void text_map_remove(struct text_map *map, struct span key)
 {
     size_t position;

@@ -27,6 +27,8 @@ struct text_map {
 
 /* Adds or replaces an entry, copying the key and the value. Returns false if memory runs out. */
 bool text_map_set(struct text_map *map, struct span key, struct span value);
+/* Returns the value, or NULL if there is no such key. */
+const char *text_map_find(const struct text_map *map, struct span key);
 void text_map_remove(struct text_map *map, struct span key);
 /* Initializes `to` as a copy of `from`. Returns false, leaving it empty, if memory runs out. */
 bool text_map_copy(struct text_map *to, const struct text_map *from);

@@ -109,14 +109,14 @@ static unsigned class_of(const struct election *election, struct job_state state
     return base + (is_claimant ? CLAIMANT : OTHER);
 }
 
-/* Sets the leader, and returns its state. `*own` is the state of this member. */
-static struct job_state find_leader(struct election *election, const struct election_view *view,
-                                    struct job_state *own)
+/* Sets the leader, and returns its state. */
+static struct job_state find_leader(struct election *election, const struct election_view *view)
 {
     struct rendezvous ranking = {.key = span_text(election->key)};
-    struct job_state leader = *own = (struct job_state){.role = JOB_ROLE_NONE};
+    struct job_state leader = {.role = JOB_ROLE_NONE};
     unsigned best = UINT_MAX;
     election->leader = SPAN_EMPTY;
+    election->shown = leader;
     election->rivals = 0;
     for (size_t i = 0; i < view->count; i++) {
         const struct election_member *member = &view->members[i];
@@ -124,7 +124,7 @@ static struct job_state find_leader(struct election *election, const struct elec
         if (state.role < JOB_ROLE_CANDIDATE)
             continue;
         if (span_equal(member->name, view->self))
-            *own = state;
+            election->shown = state;
         else
             election->rivals++;
         unsigned class = class_of(election, state);
@@ -152,6 +152,22 @@ static void track_since(uint64_t *since, bool holds, uint64_t now)
         *since = now;
 }
 
+/* A claim that is waiting does not run the job, and so can be left alone. */
+static bool is_outranked_by_claim(const struct election *election, const struct election_view *view)
+{
+    struct rendezvous ranking = {.key = span_text(election->key)};
+    rendezvous_offer(&ranking, view->self);
+    for (size_t i = 0; i < view->count; i++) {
+        const struct election_member *member = &view->members[i];
+        struct job_state state = candidacy_of(election, member);
+        if (state.role == JOB_ROLE_RUNNER && !state.is_waiting &&
+            state.condition == election->shown.condition && !span_equal(member->name, view->self) &&
+            rendezvous_offer(&ranking, member->name))
+            return true;
+    }
+    return false;
+}
+
 /* The delay is counted from when the claim was seen here, which is after it has begun there. */
 static void track_successor(struct election *election, struct job_state leader, uint64_t now)
 {
@@ -165,10 +181,11 @@ static void track_successor(struct election *election, struct job_state leader, 
     election->successor = successor;
 }
 
-static bool withstands_contest(const struct election *election, uint64_t now)
+static bool prevails(const struct election *election, uint64_t now)
 {
-    return election->is_incumbent && election->contested_at != 0 &&
-           now < election->contested_at + ELECTION_CONTEST_NS;
+    if (election->contested_at == 0)
+        return election->leads;
+    return election->is_incumbent && now < election->contested_at + ELECTION_CONTEST_NS;
 }
 
 /* Going on cannot cause an overlap, because the successor also waits for this member's claim to end.
@@ -179,7 +196,7 @@ static bool awaits_relief(const struct election *election, uint64_t now)
     if (election->drained_at == 0 ||
         (election->successor_ready_at != 0 && now >= election->successor_ready_at))
         return false;
-    return election->is_candidate ||
+    return election->shown.role != JOB_ROLE_NONE ||
            now < election->drained_at + election->delay + RUNNER_HEARTBEAT_NS;
 }
 
@@ -187,14 +204,14 @@ static bool awaits_relief(const struct election *election, uint64_t now)
 
 void election_observe(struct election *election, const struct election_view *view, uint64_t now)
 {
-    struct job_state own;
     if (election->tag)
         track_claims(election, view, now);
-    struct job_state leader = find_leader(election, view, &own);
+    struct job_state leader = find_leader(election, view), own = election->shown;
     election->is_alone = view->count == 1;
-    election->is_candidate = own.role != JOB_ROLE_NONE;
-    track_since(&election->contested_at,
-                !election->leads && own.is_incumbent && leader.condition == own.condition, now);
+    election->follows_incumbent = leader.is_incumbent && !election->leads;
+    bool is_contested = own.is_incumbent && leader.condition == own.condition &&
+                        is_outranked_by_claim(election, view);
+    track_since(&election->contested_at, is_contested, now);
     track_successor(election, leader, now);
 }
 
@@ -216,10 +233,12 @@ static enum election_result decide(struct election *election, const struct elect
         election->quarantine_until = 0;
     bool may_run =
         input->eligible && election->quarantine_until == 0 && has_quorum(election, input);
-    election->chosen = may_run && (election->leads || withstands_contest(election, now));
+    election->chosen = may_run && prevails(election, now);
+    /* The tag shows a drain for a moment after it has been canceled. */
+    bool is_drained = input->is_only_drained || election->shown.condition == JOB_DRAINED;
     track_since(&election->drained_at,
-                may_run && !election->chosen && election->is_sticky && input->is_running &&
-                    input->is_only_drained,
+                may_run && !election->chosen && election->is_incumbent && input->is_running &&
+                    is_drained,
                 now);
     if (!election->chosen)
         return awaits_relief(election, now) ? ELECTION_YIELDING : ELECTION_LOST;
@@ -240,10 +259,22 @@ enum election_result election_decide(struct election *election, const struct ele
         return ELECTION_LOST;
     }
     enum election_result result = decide(election, input, now);
-    bool is_between_runs = election->is_incumbent && election->claims.count == 0;
-    election->is_incumbent =
-        election->is_sticky && result != ELECTION_LOST && (input->is_running || is_between_runs);
+    if (result == ELECTION_LOST || (!input->is_running && election->claims.count > 0))
+        election->is_incumbent = false;
     return result;
+}
+
+void election_started(struct election *election)
+{
+    election->is_incumbent = election->is_sticky;
+}
+
+bool election_sees_runner(const struct election *election)
+{
+    for (size_t i = 0; i < election->claims.count; i++)
+        if (!job_state_parse(span_text(election->claims.pairs[i].value)).is_waiting)
+            return true;
+    return false;
 }
 
 bool election_is_overdue(const struct election *election, uint64_t now)
@@ -264,6 +295,8 @@ struct job_state election_own_state(const struct election *election, const struc
     state.is_incumbent = state.role == JOB_ROLE_RUNNER && election->is_incumbent;
     state.is_waiting = self->is_chosen && !self->is_running && !state.is_incumbent &&
                        election_is_overdue(election, now);
+    /* A runner that is slow to stop must not pass for a challenger. */
+    state.is_waiting |= self->is_running && !state.is_incumbent && election->follows_incumbent;
     if (self->is_failing)
         state.condition = JOB_FAILING;
     else if (self->is_drained)

@@ -10,8 +10,9 @@
  * the member left or its agent died, the job may still be stopping, and the leader waits for that.
  *
  * A sticky runner marks its claim once it has started, and is then the *incumbent*. Every candidate
- * ranks an incumbent above the others in its condition, so the job moves only if it has to. An agent
- * of 0.14.0 ignores the mark and may claim the job, but then waits for the incumbent like any leader.
+ * ranks an incumbent above the others in its condition, so the job moves only if it has to. If another
+ * claim persists all the same, the hash decides between them. That happens after a partition, and
+ * with an agent of 0.14.0, which ignores the mark.
  *
  * This module does no I/O. Times are nanoseconds on the caller's clock. */
 #ifndef ELECTION_ELECTION_H
@@ -44,8 +45,7 @@ enum { JOB_TAG_SIZE = 48 };
 #define ELECTION_QUARANTINE_NS (35 * NANOSECONDS_PER_S)
 
 /* An agent that wakes from a hang shows its old mark until it has stopped its runner. An incumbent
- * therefore gives way to another one only if that mark lasts this long, as it does after a
- * partition. */
+ * therefore gives way to a claim of higher rank only once that has lasted this long. */
 #define ELECTION_CONTEST_NS (3 * NANOSECONDS_PER_S)
 
 struct election_member {
@@ -94,8 +94,10 @@ struct election {
 
     /* Of a sticky job. Each time is 0 unless its condition holds. */
     bool is_incumbent;
-    bool is_candidate;     /* in the last view */
-    uint64_t contested_at; /* since when only the hash has made this incumbent lose */
+    bool follows_incumbent; /* the leader is the incumbent, and is another member */
+    struct job_state
+        shown; /* by this member in the last view; JOB_ROLE_NONE if it is not selected */
+    uint64_t contested_at; /* since when a claim of higher rank has challenged this incumbent */
     uint64_t successor;    /* a hash of the leader's name, if that is another member's claim */
     uint64_t successor_ready_at; /* when the delay of that claim has passed */
     uint64_t drained_at;         /* since when only maintenance has made this runner lose */
@@ -115,6 +117,12 @@ void election_observe(struct election *election, const struct election_view *vie
  * result is not ELECTION_LOST. */
 enum election_result election_decide(struct election *election, const struct election_input *input,
                                      uint64_t now);
+
+/* Records that this member has started the job. */
+void election_started(struct election *election);
+
+/* Returns whether another member runs the job or is about to, as far as the tags show. */
+bool election_sees_runner(const struct election *election);
 
 /* Returns whether a chosen member has waited unusually long for the previous runner or its lease. */
 bool election_is_overdue(const struct election *election, uint64_t now);

@@ -94,6 +94,30 @@ def test_a_standby_is_told_what_keeps_its_member_from_running_the_job(agent, par
     assert Api(agent).stand(f"backup?{parameter}").next()["reason"] == reason
 
 
+def job_warnings(agent):
+    return {each["job"]: each["detail"] for each in json.loads(agent.cli("status", "-format=json")).get("job_warnings", [])}
+
+
+def test_a_job_that_stays_without_a_runner_says_why_in_its_stream_the_log_and_the_status(agent):
+    stream = Api(agent).stand("backup?delay=0&stop_timeout=5m")
+    assert "no_runner" not in stream.next("standby")
+    record = stream.next("standby")
+    assert (record["reason"], record["no_runner"]) == ("agent-starting", True)
+    agent.wait_log(r'WARN.*Job "backup" has had no runner for over 8s: the agent has just started')
+    assert job_warnings(agent) == {"backup": "has no runner: " + record["message"]}
+    assert all("has no runner: the agent has just started" in agent.run("status", *flags).stdout for flags in ([], ["-all"]))
+
+
+def test_a_job_whose_client_keeps_disappearing_gets_an_advisory_and_keeps_running(agent):
+    for _ in range(5):
+        assert job_warnings(agent) == {}
+        stream, _ = started(agent, f"backup?{QUICK}")
+        stream.close()
+    stream, _ = started(agent, f"backup?{QUICK}")
+    assert "run out of memory" in job_warnings(agent)["backup"]
+    wait_jobs(agent, ("backup", "running", ["db-1"], 1))
+
+
 def test_an_agent_that_has_not_joined_claims_no_job(cluster):
     absent = cluster.prepare(OURS, "db-2")
     agent = cluster.agent(OURS, "db-1", f"-retry-join={absent.address}", "-retry-interval=1s")

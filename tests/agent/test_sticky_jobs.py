@@ -110,17 +110,16 @@ def test_a_drained_runner_is_still_working_when_its_successor_claims_the_job(clu
     job.wait_runner([second])
 
 
-def test_a_candidate_of_the_last_release_waits_for_a_sticky_runner(cluster, job, stand):
+def test_a_sticky_candidate_and_one_of_version_0_14_settle_on_one_runner(cluster, job, stand):
     first = start_incumbent(cluster, job, stand)
     old = cluster.grow(previous_release("c56f87c"), "db-2", join=[first])
     stand(old, sticky=False, program=old.program)
-    wait_state(first, old, "running:2")
-    assert (job.runners(), state(first, first)) == (["db-1"], MARKED)
-    first.cli("maint", "-enable")
     job.wait_runner([old])
-    first.cli("maint", "-disable")
     wait_state(old, first, "standby:2")
-    assert [each["runners"] for each in json.loads(old.cli("status", "-format=json"))["jobs"]] == [["db-2"]]
+    old.cli("maint", "-enable")
+    job.wait_runner([first])
+    wait_state(old, first, MARKED)
+    assert [each["runners"] for each in json.loads(old.cli("status", "-format=json"))["jobs"]] == [["db-1"]]
 
 
 def test_sticky_false_is_the_default(cluster):

@@ -27,6 +27,8 @@ static void send_record(struct api_client *client, const char *event,
         json_field_text(&json, "reason", job_reason_code(notice->reason));
         json_field_text(&json, "message", job_reason_message(notice->reason));
     }
+    if (notice->has_no_runner)
+        json_field_bool(&json, "no_runner", true);
     api_end_record(&json);
     if (out.failed)
         api_client_abort(client);
@@ -183,6 +185,11 @@ bool api_server_holds_tag(const struct api_server *server, struct span key)
 struct text_map api_server_refused_tags(const struct api_server *server)
 {
     return server ? local_jobs_refused_tags(server->jobs) : (struct text_map){0};
+}
+
+struct text_map api_server_job_warnings(const struct api_server *server)
+{
+    return server ? local_jobs_warnings(server->jobs) : (struct text_map){0};
 }
 
 /* --- requests --- */

@@ -115,6 +115,20 @@ static void write_awaiting_restart(struct output *output, struct text_list setti
     end_section(&section);
 }
 
+static void write_job_warnings(struct output *output, struct text_map warnings)
+{
+    struct section section = {.output = output, .key = "job_warnings"};
+    for (size_t i = 0; i < warnings.count; i++) {
+        struct json_writer *json = begin_entry(&section);
+        json_begin_object(json);
+        json_field_text(json, "job", warnings.pairs[i].key);
+        json_field_text(json, "detail", warnings.pairs[i].value);
+        json_end_object(json);
+        end_entry(&section);
+    }
+    end_section(&section);
+}
+
 static void write_mixed_versions(struct output *output, const struct service_census *census)
 {
     struct section section = {.output = output, .key = "mixed_versions"};
@@ -180,6 +194,7 @@ size_t advisories_write_json(const struct serf *serf, const struct local_health 
     write_awaiting_restart(&output, local->awaiting_restart);
     write_releases(&output, local, "outdated", is_outdated);
     write_releases(&output, local, "full_tags", lacks_space);
+    write_job_warnings(&output, local->job_warnings);
     /* These come last, because every member can report them. */
     write_mixed_versions(&output, census);
     write_catch_up_warnings(&output, census);

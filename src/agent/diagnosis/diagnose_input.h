@@ -37,6 +37,7 @@ struct local_health {
     /* For the advisories. All are borrowed. */
     struct misplaced_listeners misplaced_listeners;
     struct text_list awaiting_restart;
+    struct text_map job_warnings; /* see local_jobs_warnings */
     const struct deployed_release *releases;
     size_t release_count;
 };

@@ -24,6 +24,7 @@ void job_run_start(struct local_job *job, struct job_candidate *runner, uint64_t
     job->run = (struct job_run){
         .runner = runner, .id = ++job->jobs->last_run, .started_at = now, .heartbeat_at = now};
     job->restart_at = now + JOB_BACKOFF_MIN_NS;
+    election_started(&job->election);
     local_job_log(job, LOG_LEVEL_INFO, "starts on this member");
     notify_runner(job, (struct job_notice){.kind = JOB_NOTICE_START, .run = job->run.id});
 }
@@ -103,6 +104,7 @@ void job_run_end(struct local_job *job, bool by_client, uint64_t now)
         job_health_exited(&job->health, false, now - run->started_at, now);
         job->backoff = 0;
         local_job_log(job, LOG_LEVEL_INFO, "has ended: its client closed the connection");
+        job_warnings_note_close(job, now);
     }
     job->run = (struct job_run){0};
 }

@@ -2,7 +2,9 @@
  * - local_jobs.c owns the jobs and their candidates, and schedules the steps;
  * - job_members.c shows the member list to the elections;
  * - local_job.c decides what one job publishes, and whether it runs;
- * - job_runs.c starts and stops a runner, and tracks orphans and failures. */
+ * - job_runs.c starts and stops a runner, and tracks orphans and failures;
+ * - job_phases.c names the phase that results, and checks its invariants;
+ * - job_warnings.c reports a job that has no runner, or keeps losing it. */
 #ifndef JOBS_JOBS_INTERNAL_H
 #define JOBS_JOBS_INTERNAL_H
 
@@ -20,6 +22,28 @@ struct job_candidate {
     struct job_terms *terms; /* a reference */
     void *client;
     enum job_reason reason; /* of its last standby notice; JOB_REASON_NONE before the first */
+    bool knows_of_vacancy;  /* that notice had `has_no_runner` */
+};
+
+enum job_phase {
+    JOB_PHASE_ABSENT,
+    JOB_PHASE_ORPHANED,
+    JOB_PHASE_STANDBY,
+    JOB_PHASE_ABSTAINING,
+    JOB_PHASE_CLAIMING,
+    JOB_PHASE_RUNNING,
+    JOB_PHASE_YIELDING,
+    JOB_PHASE_STOPPING,
+    JOB_PHASE_BACKING_OFF,
+    JOB_PHASE_HOLDING,
+    JOB_PHASE_RELEASED,
+};
+
+struct job_warnings {
+    uint64_t vacant_since;          /* 0 while the job has a runner, or no candidate here */
+    enum job_reason vacancy_reason; /* JOB_REASON_NONE until that has lasted unusually long */
+    unsigned short_runs;
+    uint64_t closed_at; /* the end of the last of them */
 };
 
 /* From the start notice until the runner's connection ends. */
@@ -41,8 +65,6 @@ struct local_job {
     struct election election;
     struct election_member *members; /* only while job_members_observe runs */
     size_t member_count;
-    bool has_met_rival;     /* another member has been a candidate or a claimant */
-    bool has_seen_claim;    /* another member has been a claimant */
     bool is_selected;       /* the local member matches the terms */
     bool is_only_drained;   /* see peer_is_only_drained */
     struct job_state shown; /* by the local member, which differs if the tag is left out or taken */
@@ -61,6 +83,9 @@ struct local_job {
     uint64_t reserved_until;    /* the member stands without a client, for a failed one to return */
     uint64_t orphan_until;      /* when an orphan of this instance of the agent must have stopped */
     bool has_no_earlier_orphan; /* none can be left from a previous instance */
+
+    enum job_phase phase; /* after the last step */
+    struct job_warnings warnings;
 };
 
 struct local_jobs {
@@ -70,7 +95,7 @@ struct local_jobs {
     struct local_job *jobs[LOCAL_JOBS_MAX]; /* owned; sorted by tag */
     size_t count, candidate_count;
     struct job_terms *terms;
-    struct text_map refused_tags;
+    struct text_map refused_tags, warnings;
     uint64_t last_run;
     bool is_shutting_down;
 
@@ -78,7 +103,6 @@ struct local_jobs {
     struct lost_claims lost_claims;
     enum member_list_state state;
     uint64_t joined_at; /* when the list could first be trusted, or 0 */
-    bool joined_as_new; /* the cluster then knew of no claim by a previous instance */
     size_t alive;
     bool is_drained; /* the local member is in maintenance */
 
@@ -110,6 +134,23 @@ void job_members_observe(struct local_jobs *jobs, uint64_t now);
 void local_job_follow_terms(struct local_job *job);
 void local_job_step(struct local_job *job, uint64_t now);
 bool local_job_is_handed_over(const struct local_job *job, uint64_t now);
+/* Returns whether the member wants to be a candidate. */
+bool job_is_standing(const struct local_job *job, uint64_t now);
+bool job_may_have_orphan(const struct local_job *job, uint64_t now);
+
+/* --- job_phases.c --- */
+
+/* Call once the step has published the tag. */
+void job_phase_update(struct local_job *job, uint64_t now);
+
+/* --- job_warnings.c --- */
+
+/* Call after job_phase_update, with the reason why this member does not run the job. */
+void job_warnings_update(struct local_job *job, enum job_reason reason, uint64_t now);
+/* Counts the current run, which its client has ended without a failure or a request to stop. */
+void job_warnings_note_close(struct local_job *job, uint64_t now);
+/* Replaces `warnings` with the result of local_jobs_warnings. If memory runs out, some are missing. */
+void local_jobs_list_warnings(const struct local_jobs *jobs, struct text_map *warnings);
 
 /* --- job_runs.c --- */
 

@@ -44,7 +44,7 @@ void local_job_follow_terms(struct local_job *job)
     job->jobs->is_stale = true;
 }
 
-static bool is_standing(const struct local_job *job, uint64_t now)
+bool job_is_standing(const struct local_job *job, uint64_t now)
 {
     return !job->jobs->is_shutting_down && (job->candidates || now < job->reserved_until);
 }
@@ -56,20 +56,27 @@ static bool has_rivals(const struct local_job *job)
 
 /* --- orphans --- */
 
-/* An agent cannot tell whether it has had a previous instance, but its cluster can. If this member
- * is new and another one claims the job, waiting for that claim is enough. Otherwise, each rollout
- * that replaces all members within the stop timeout would leave the job without a runner.
+static bool has_seen_claim(const struct local_job *job)
+{
+    return job->election.claims.count > 0 ||
+           lost_claims_has_seen(&job->jobs->lost_claims, span_text(job->tag));
+}
+
+/* An agent cannot tell whether it has had a previous instance, but its cluster can. One that has
+ * left has stopped its runners first. If none has crashed and another member has claimed the job,
+ * waiting for that claim is enough. Otherwise, each rollout that replaces all members within the
+ * stop timeout would leave the job without a runner.
  *
  * The first peer may have just started too, and know nothing of a previous instance. So the rest of
  * the cluster gets the job's delay to report one. */
 static void rule_out_earlier_orphan(struct local_job *job, uint64_t now)
 {
     const struct local_jobs *jobs = job->jobs;
-    job->has_seen_claim |= job->election.claims.count > 0;
-    bool is_new = jobs->joined_as_new && now >= jobs->joined_at + job->terms->delay &&
-                  serf_swim_metrics(jobs->serf)->refutations == 0;
-    if (is_new && job->has_seen_claim && job->published.role == JOB_ROLE_NONE)
-        job->has_no_earlier_orphan = true;
+    if (job->has_no_earlier_orphan || job->published.role != JOB_ROLE_NONE ||
+        jobs->joined_at == 0 || now < jobs->joined_at + job->terms->delay ||
+        serf_previous_instance_has_crashed(jobs->serf))
+        return;
+    job->has_no_earlier_orphan = has_seen_claim(job);
 }
 
 /* The wait counts from the join, because the peers may have restarted in the meantime too. */
@@ -79,7 +86,7 @@ static bool may_have_earlier_orphan(const struct local_job *job, uint64_t now)
     return !job->has_no_earlier_orphan && (joined_at == 0 || now < job_stopped_by(job, joined_at));
 }
 
-static bool may_have_orphan(const struct local_job *job, uint64_t now)
+bool job_may_have_orphan(const struct local_job *job, uint64_t now)
 {
     return now < job->orphan_until || may_have_earlier_orphan(job, now);
 }
@@ -95,7 +102,7 @@ static bool begin_lease_request(struct local_job *job, bool may_start, uint64_t 
     bool must_release = !is_in_use && !(may_start && job_lease_is_valid(lease, now));
     if (must_release && lease->sent.action != LEASE_RELEASE && job_lease_begin_release(lease))
         return true;
-    if (!is_in_use && !is_standing(job, now))
+    if (!is_in_use && !job_is_standing(job, now))
         return false;
     if (job_lease_begin_update(lease, may_start || job->run.runner, random_u64(&job->jobs->random),
                                now))
@@ -135,18 +142,33 @@ static void warn_if_no_majority(struct local_job *job)
 
 /* --- the tag --- */
 
+static bool is_next_after_orphan(const struct local_job *job, uint64_t now)
+{
+    return job_may_have_orphan(job, now) && job->election.has_history && !has_rivals(job) &&
+           job->is_selected && job_is_standing(job, now);
+}
+
+/* A member that waits for an orphan claims the job in advance, so that the delay passes meanwhile.
+ * It cannot take that claim back, and other members may be waiting too, without showing a tag. So it
+ * claims only for the length of the delay, unless it is the first member of a new cluster. */
+static bool claims_in_advance(const struct local_job *job, uint64_t now)
+{
+    if (!is_next_after_orphan(job, now))
+        return false;
+    bool is_first = job->jobs->alive <= 1 && !has_seen_claim(job);
+    return is_first || !job_may_have_orphan(job, now + job->terms->delay);
+}
+
 /* A member keeps its claim for as long as it knows that a runner may still be stopping, here or
- * elsewhere, because a rival that has just arrived does not know that. With an orphan, it claims at
- * once so that the delay passes in the meantime, unless that could hold up a rival. */
+ * elsewhere, because a rival that has just arrived does not know that. */
 static bool claims_for_stopping_runner(const struct local_job *job, uint64_t now)
 {
     const struct election *election = &job->election;
     if (job->published.role != JOB_ROLE_RUNNER)
-        return may_have_orphan(job, now) && election->has_history && !job->has_met_rival &&
-               job->is_selected && is_standing(job, now);
+        return claims_in_advance(job, now);
     if (now < job->orphan_until || now < election->clear_at)
         return true;
-    return may_have_earlier_orphan(job, now) && (has_rivals(job) || is_standing(job, now));
+    return may_have_earlier_orphan(job, now) && (has_rivals(job) || job_is_standing(job, now));
 }
 
 static bool has_just_released(const struct local_job *job, uint64_t now)
@@ -172,9 +194,9 @@ static struct job_state wanted_state(const struct local_job *job, bool short_cla
         state.is_waiting |= !job->election.chosen && !self.is_running && !short_claims;
         return state;
     }
-    if (may_have_orphan(job, now))
+    if (job_may_have_orphan(job, now))
         return (struct job_state){.role = JOB_ROLE_NONE};
-    if (is_standing(job, now))
+    if (job_is_standing(job, now))
         return state;
     bool shows_stop = job->published.role == JOB_ROLE_RUNNER || has_just_released(job, now);
     return (struct job_state){.role = shows_stop ? JOB_ROLE_STOPPED : JOB_ROLE_NONE};
@@ -198,16 +220,35 @@ static enum job_tag_result set_tag(struct local_job *job, struct job_state state
     return JOB_TAG_SET;
 }
 
+/* Finds out whether the tag could be set, without publishing it. */
+static enum job_tag_result try_tag(const struct local_job *job)
+{
+    const struct local_jobs_driver *driver = &job->jobs->driver;
+    char text[JOB_TAG_VALUE_SIZE];
+    const struct job_state claim = {
+        .role = JOB_ROLE_RUNNER, .stop_seconds = election_stop_seconds(job->terms->stop_timeout)};
+    enum job_tag_result result =
+        driver->set_tag(driver->context, job->tag, job_state_text(claim, text), true);
+    if (result != JOB_TAG_SET)
+        return result;
+    return driver->set_tag(driver->context, job->tag, NULL, false);
+}
+
 /* A member that cannot publish its state withdraws, so that the others do not wait for it. */
 static void publish(struct local_job *job, uint64_t now)
 {
     if (!job->candidates && job->published.role == JOB_ROLE_NONE)
         return;
+    bool is_in_question = job->tag_result != JOB_TAG_SET ||
+                          (job->candidates && job->candidates->reason == JOB_REASON_NONE);
     job->tag_result = set_tag(job, wanted_state(job, false, now), now);
     if (job->tag_result == JOB_TAG_NO_SPACE)
         job->tag_result = set_tag(job, wanted_state(job, true, now), now);
     if (job->tag_result != JOB_TAG_SET)
         set_tag(job, (struct job_state){.role = JOB_ROLE_NONE}, now);
+    else if (is_in_question && job->published.role == JOB_ROLE_NONE &&
+             is_next_after_orphan(job, now))
+        job->tag_result = try_tag(job); /* so that a client learns of full tags before the wait */
 }
 
 /* --- the clients --- */
@@ -247,16 +288,21 @@ static enum job_reason find_reason(const struct local_job *job, uint64_t now)
     return jobs->is_drained ? JOB_REASON_MAINTENANCE : JOB_REASON_OTHER_MEMBER;
 }
 
-static void notify_standbys(struct local_job *job, uint64_t now)
+static void notify_standbys(struct local_job *job, enum job_reason reason)
 {
-    enum job_reason reason = job->run.runner ? JOB_REASON_OTHER_CLIENT : find_reason(job, now);
-    const struct job_notice notice = {.kind = JOB_NOTICE_STANDBY, .reason = reason};
+    const struct job_notice notice = {
+        .kind = JOB_NOTICE_STANDBY,
+        .reason = reason,
+        .has_no_runner = job->warnings.vacancy_reason != JOB_REASON_NONE,
+    };
     for (struct job_candidate *each = job->candidates, *next; each; each = next) {
         next = each->next;
         if (each->reason == JOB_REASON_NONE && job->tag_result == JOB_TAG_NO_SPACE) {
             job_candidate_dismiss(each, JOB_NOTICE_NO_SPACE);
-        } else if (each != job->run.runner && each->reason != reason) {
+        } else if (each != job->run.runner &&
+                   (each->reason != reason || each->knows_of_vacancy != notice.has_no_runner)) {
             each->reason = reason;
+            each->knows_of_vacancy = notice.has_no_runner;
             job->jobs->driver.notify(each->client, &notice);
         }
     }
@@ -269,7 +315,7 @@ static enum election_result hold_election(struct local_job *job, uint64_t now)
     const struct election_input input = {
         .state = job->jobs->state,
         .alive = job->jobs->alive,
-        .eligible = is_standing(job, now) && job->published.role != JOB_ROLE_NONE &&
+        .eligible = job_is_standing(job, now) && job->published.role != JOB_ROLE_NONE &&
                     !job_lease_is_cut_off(&job->lease, now),
         .has_lease = job_lease_is_valid(&job->lease, now),
         .is_running = job->run.runner && job->run.stop_deadline == 0,
@@ -288,11 +334,10 @@ static void start_if_due(struct local_job *job, uint64_t now)
 
 void local_job_step(struct local_job *job, uint64_t now)
 {
-    job->has_met_rival |= has_rivals(job);
     rule_out_earlier_orphan(job, now);
     enum election_result result = hold_election(job, now);
     bool may_start = result == ELECTION_WON && job->published.role == JOB_ROLE_RUNNER &&
-                     !may_have_orphan(job, now);
+                     !job_may_have_orphan(job, now);
     if (result == ELECTION_LOST) {
         job_run_stop(job, find_reason(job, now), now);
         job_health_idle(&job->health, now);
@@ -301,13 +346,17 @@ void local_job_step(struct local_job *job, uint64_t now)
     }
     job_run_supervise(job, now);
     update_lease(job, may_start, now);
-    if (may_start && !job->run.runner && !may_have_orphan(job, now))
+    if (may_start && !job->run.runner && !job_may_have_orphan(job, now))
         start_if_due(job, now);
 
     bool had_tag = job->published.role != JOB_ROLE_NONE;
     publish(job, now);
-    if (had_tag || job->published.role == JOB_ROLE_NONE) /* a new tag counts from the next step */
-        notify_standbys(job, now);
+    job_phase_update(job, now);
+    if (had_tag || job->published.role == JOB_ROLE_NONE) { /* a new tag counts from the next step */
+        enum job_reason reason = job->run.runner ? JOB_REASON_OTHER_CLIENT : find_reason(job, now);
+        job_warnings_update(job, reason, now);
+        notify_standbys(job, reason);
+    }
     warn_if_no_majority(job);
     job->jobs->wants_step |= job->run.runner
                                  ? job->run.stop_deadline != 0 || result == ELECTION_YIELDING

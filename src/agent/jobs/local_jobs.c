@@ -22,9 +22,6 @@
 /* A job without candidates is kept this long, so that its failures outlast a worker's restart. */
 #define RETENTION_NS (2 * JOB_BACKOFF_MAX_NS)
 
-/* A claim is a change of tags, so it has at least this incarnation, and refuting it takes a higher one. */
-enum { FIRST_CLAIM_INCARNATION = 2 };
-
 void local_job_log(const struct local_job *job, enum log_level level, const char *format, ...)
 {
     char line[2048];
@@ -249,25 +246,23 @@ bool local_jobs_report_failure(struct local_jobs *jobs, uint64_t run, struct spa
 
 static void follow_list_state(struct local_jobs *jobs, uint64_t now)
 {
-    struct serf_stats stats;
     enum member_list_state state = jobs->driver.member_list(jobs->driver.context);
     if (jobs->joined_at == 0 && serf_knows_only_gossip(jobs->serf))
         state = MEMBER_LIST_NOT_JOINED;
     jobs->is_stale |= state != jobs->state;
     jobs->state = state;
-    if (jobs->joined_at != 0 || state == MEMBER_LIST_NOT_JOINED)
-        return;
-    serf_stats(jobs->serf, &stats);
-    jobs->joined_at = now;
-    jobs->joined_as_new = stats.incarnation <= FIRST_CLAIM_INCARNATION;
+    if (jobs->joined_at == 0 && state != MEMBER_LIST_NOT_JOINED)
+        jobs->joined_at = now;
 }
 
 void local_jobs_follow_members(struct local_jobs *jobs, uint64_t now)
 {
-    struct member_view member;
+    struct member_view member, self;
     uint32_t slot;
     while (serf_next_change(jobs->serf, &jobs->changes, &slot, &member)) {
-        lost_claims_update(&jobs->lost_claims, slot, &member, now);
+        serf_local_member(jobs->serf, &self);
+        bool is_local = member.status != STATUS_NONE && span_equal(member.name, self.name);
+        lost_claims_update(&jobs->lost_claims, slot, &member, is_local, now);
         jobs->is_stale = true;
     }
     if (jobs->joined_at == 0 || jobs->count > 0)
@@ -322,6 +317,7 @@ void local_jobs_step(struct local_jobs *jobs, uint64_t now)
     }
     remove_unused_jobs(jobs, RETENTION_NS);
     list_refused_tags(jobs);
+    local_jobs_list_warnings(jobs, &jobs->warnings);
     if (jobs->count == 0)
         jobs->stepped_at = 0;
 }
@@ -352,6 +348,11 @@ struct text_map local_jobs_refused_tags(const struct local_jobs *jobs)
     return jobs->refused_tags;
 }
 
+struct text_map local_jobs_warnings(const struct local_jobs *jobs)
+{
+    return jobs->warnings;
+}
+
 struct local_jobs *local_jobs_new(const struct local_jobs_driver *driver, const struct serf *serf,
                                   const uint8_t *seed)
 {
@@ -373,5 +374,6 @@ void local_jobs_free(struct local_jobs *jobs)
         remove_job(jobs, jobs->count - 1);
     lost_claims_fini(&jobs->lost_claims);
     text_map_fini(&jobs->refused_tags);
+    text_map_fini(&jobs->warnings);
     free(jobs);
 }

@@ -37,6 +37,7 @@ struct job_notice {
         JOB_NOTICE_DISCONNECT,
     } kind;
     enum job_reason reason; /* for STANDBY and STOP */
+    bool has_no_runner;     /* for STANDBY: anywhere, and for longer than a handover takes */
     uint64_t run;           /* for START: identifies the run to local_jobs_report_failure */
 };
 
@@ -112,5 +113,13 @@ bool local_jobs_hold_tag(const struct local_jobs *jobs, struct span key);
 
 /* Returns the tags of the jobs for which there is no space. The map is borrowed until the next step. */
 struct text_map local_jobs_refused_tags(const struct local_jobs *jobs);
+
+/* Returns the jobs that have no runner or keep losing it, each with a sentence that follows its key.
+ * The map is borrowed until the next step. */
+struct text_map local_jobs_warnings(const struct local_jobs *jobs);
+
+/* Aborts if a job is in an inconsistent state. Call it directly after a step. It takes time linear
+ * in the number of candidates, and is meant for simulations. */
+void local_jobs_check_invariants(const struct local_jobs *jobs);
 
 #endif

@@ -89,8 +89,24 @@ static void read_tags(struct lost_claims *claims, uint32_t slot, const struct me
     }
 }
 
+/* If memory runs out, a job merely waits for its stop timeout. */
+static void note_claimed(struct lost_claims *claims, const struct text_map *claimant)
+{
+    for (size_t i = 0; claimant && i < claimant->count; i++) {
+        struct span tag = span_text(claimant->pairs[i].key);
+        if (tag.size < JOB_TAG_SIZE && claims->claimed.count < CLAIMED_JOBS_MAX &&
+            !lost_claims_has_seen(claims, tag))
+            text_map_set(&claims->claimed, tag, SPAN_EMPTY);
+    }
+}
+
+bool lost_claims_has_seen(const struct lost_claims *claims, struct span tag)
+{
+    return text_map_find(&claims->claimed, tag) != NULL;
+}
+
 void lost_claims_update(struct lost_claims *claims, uint32_t slot, const struct member_view *member,
-                        uint64_t now)
+                        bool is_local, uint64_t now)
 {
     struct text_map *missing = number_map_remove(&claims->claimants, slot);
     read_tags(claims, slot, member, missing, now);
@@ -98,6 +114,8 @@ void lost_claims_update(struct lost_claims *claims, uint32_t slot, const struct 
         record_loss(claims, span_text(missing->pairs[i].key), span_text(missing->pairs[i].value), 0,
                     now);
     free_claimant(missing);
+    if (!is_local)
+        note_claimed(claims, number_map_find(&claims->claimants, slot));
 }
 
 uint64_t lost_claims_clear_at(const struct lost_claims *claims, struct span tag)
@@ -114,5 +132,6 @@ void lost_claims_fini(struct lost_claims *claims)
     EACH_NUMBERED (struct text_map, claimant, &claims->claimants)
         free_claimant(claimant);
     number_map_fini(&claims->claimants);
+    text_map_fini(&claims->claimed);
     free(claims->losses);
 }

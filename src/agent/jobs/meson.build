@@ -1,8 +1,10 @@
 jobs_sources = files(
   'job_members.c',
+  'job_phases.c',
   'job_reasons.c',
   'job_runs.c',
   'job_terms.c',
+  'job_warnings.c',
   'local_job.c',
   'local_jobs.c',
   'lost_claims.c',

@@ -48,7 +48,7 @@ struct watch {
     struct job_state published; /* the tag that the connection holds, or JOB_ROLE_NONE */
     bool refused;               /* the agent has refused the tag, and that has been said */
     bool short_claims;          /* there is no space for the details of a claim */
-    bool said_not_joined, said_pending, said_cut_off, said_denied;
+    bool said_not_joined, said_pending, said_cut_off, said_denied, said_vanished;
     size_t said_majority;                  /* the highest that -alive has been said to miss */
     char said_reason[REASON_SIZE_MAX + 1]; /* the last standby_reason */
     pid_t parent;                          /* with a job: the process that the user started */
@@ -254,6 +254,7 @@ static void explain_waiting(struct watch *watch, bool pending)
         pending && election->claims.count > 0 && election_is_overdue(election, loop_now());
     bool cut_off = job_lease_is_cut_off(&watch->lease, loop_now());
     bool denied = pending && watch->lease.last_result == LEASE_DENIED;
+    bool vanished = pending && loop_now() < election->clear_at;
     if (not_joined && !watch->said_not_joined)
         advise("this member is not first until its agent has joined the cluster");
     if (blocked && !watch->said_pending)
@@ -265,6 +266,10 @@ static void explain_waiting(struct watch *watch, bool pending)
                election->quorum);
     if (denied && !watch->said_denied)
         advise("waiting until no other member can have the lease on the job (-alive)");
+    if (vanished && !watch->said_vanished)
+        advise("waiting for the stop timeout of a runner that has disappeared, in case its job is "
+               "still stopping");
+    watch->said_vanished = vanished;
     watch->said_not_joined = not_joined;
     watch->said_pending = blocked;
     watch->said_cut_off = cut_off;
@@ -314,6 +319,8 @@ static bool act(struct watch *watch, enum election_result result, struct buffer 
     stop_if_due(watch);
     may_start = may_start && job_lease_permits(&watch->lease, loop_now()) && !is_exiting();
     leader_duty_update(duty, may_start ? LEADERSHIP_FIRST : duty->reported);
+    if (may_start && is_leading(watch))
+        election_started(watch->election);
     stop_if_due(watch);
     return is_leading(watch) ||
            lease_client_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, error);

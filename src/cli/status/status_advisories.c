@@ -162,6 +162,20 @@ static void write_unpublished_service(const struct group *group, struct styled_t
     write_reporters(group, text);
 }
 
+static struct span job_of(const json_t *entry)
+{
+    return text_of(entry, "job");
+}
+
+/* Each member may have its own reason, so the first stands for the others. */
+static void write_job_warning(const struct group *group, struct styled_text *text)
+{
+    styled_printf(text, STYLE_WARNING, "%s on ", group->subject);
+    write_reporters(group, text);
+    styled_put(text, STYLE_PLAIN, span_text(" "));
+    styled_put(text, STYLE_PLAIN, text_of(json_array_get(group->entries, 0), "detail"));
+}
+
 static const struct advisory_kind {
     const char *key;                             /* of the array in a report */
     struct span (*subject)(const json_t *entry); /* a C string; empty if it is of another kind */
@@ -181,6 +195,7 @@ static const struct advisory_kind {
     {"catch_up_warnings", service_of, "New machines", write_catch_up_warning, NULL},
     {"outdated", name_of, "Outdated", write_outdated_service, OUTDATED_FIX},
     {"full_tags", name_of, "Full tags", write_unpublished_service, FULL_TAGS_FIX},
+    {"job_warnings", job_of, "Job", write_job_warning, NULL},
 };
 
 /* --- merging --- */

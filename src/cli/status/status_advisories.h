@@ -1,5 +1,5 @@
-/* Displays advisories: unreachable members, misplaced listeners, settings that await a restart, and
- * deployed versions. They never affect an exit status. Agents before 0.8.0 report none. */
+/* Displays advisories: unreachable members, misplaced listeners, settings that await a restart, jobs
+ * and deployed versions. They never affect an exit status. Agents before 0.8.0 report none. */
 #ifndef CLI_STATUS_ADVISORIES_H
 #define CLI_STATUS_ADVISORIES_H
 

@@ -159,6 +159,7 @@ void status_write_json(const struct status_report *report, const struct status_c
     write_unless_empty(&json, "outdated", report->outdated);
     write_unless_empty(&json, "full_tags", report->full_tags);
     write_unless_empty(&json, "catch_up_warnings", report->catch_up_warnings);
+    write_unless_empty(&json, "job_warnings", report->job_warnings);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

@@ -73,6 +73,7 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     report->outdated = json_incref(json_object_get(root, "outdated"));
     report->full_tags = json_incref(json_object_get(root, "full_tags"));
     report->catch_up_warnings = json_incref(json_object_get(root, "catch_up_warnings"));
+    report->job_warnings = json_incref(json_object_get(root, "job_warnings"));
     json_decref(root);
     return report->findings || buffer_refuse(error, "malformed response");
 }
@@ -119,6 +120,7 @@ void status_report_fini(struct status_report *report)
     json_decref(report->outdated);
     json_decref(report->full_tags);
     json_decref(report->catch_up_warnings);
+    json_decref(report->job_warnings);
 }
 
 bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error)

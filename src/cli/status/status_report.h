@@ -34,7 +34,7 @@ struct status_report {
     /* Owned arrays of advisories (status_advisories.h). Each is NULL if there are none. */
     json_t *verdicts; /* the agent's array "unreachable" */
     json_t *misplaced_listeners, *awaiting_restart, *expiring_certificates;
-    json_t *mixed_versions, *outdated, *full_tags, *catch_up_warnings;
+    json_t *mixed_versions, *outdated, *full_tags, *catch_up_warnings, *job_warnings;
 };
 
 /* The result of listing the keys of all members. It is valid until the client's next call. */

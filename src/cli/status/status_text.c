@@ -240,6 +240,16 @@ static void write_job(const json_t *job, struct styled_text *text)
     styled_end_line(text);
 }
 
+static void write_job_warning(const json_t *warning, struct styled_text *text)
+{
+    styled_column(text, 2);
+    styled_put(text, STYLE_PLAIN, span_text(json_string_value(json_object_get(warning, "job"))));
+    styled_column(text, ADDRESS_COLUMN);
+    styled_put(text, STYLE_WARNING,
+               span_text(json_string_value(json_object_get(warning, "detail"))));
+    styled_end_line(text);
+}
+
 static void write_section(const char *title, const json_t *items,
                           void (*write_item)(const json_t *, struct styled_text *),
                           struct styled_text *text)
@@ -276,6 +286,7 @@ void status_write_problems(const struct status_report *report, const struct stat
     status_write_services(report->services, context->verbose, text);
     write_section("Misplaced listeners", report->misplaced_listeners, write_listener, text);
     write_section("Jobs", report->jobs, write_job, text);
+    write_section("Job warnings", report->job_warnings, write_job_warning, text);
     write_list(report, context->now, "Failed members", status_has_failed, text);
     write_list(report, context->now, "Unreachable members", status_is_unreachable, text);
     write_list(report, context->now, "Flapping members", status_is_flapping, text);

@@ -424,6 +424,12 @@ struct text_map api_server_refused_tags(const struct api_server *server)
     return (struct text_map){0};
 }
 
+struct text_map api_server_job_warnings(const struct api_server *server)
+{
+    (void)server;
+    return (struct text_map){0};
+}
+
 struct rpc_http_handler api_server_handler(struct api_server *server)
 {
     return (struct rpc_http_handler){.context = server};

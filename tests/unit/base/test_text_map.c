@@ -21,6 +21,17 @@ TEST(keys_stay_sorted_and_unique_in_any_insertion_order)
     text_map_fini(&map);
 }
 
+TEST(only_the_exact_key_is_found)
+{
+    struct text_map map = {0};
+    assert_null(text_map_find(&map, span_text("ab")));
+    assert_true(text_map_set(&map, span_text("ab"), span_text("value")));
+    assert_string_equal(text_map_find(&map, span_text("ab")), "value");
+    assert_null(text_map_find(&map, span_text("a")));
+    assert_null(text_map_find(&map, span_text("abc")));
+    text_map_fini(&map);
+}
+
 TEST(only_the_exact_key_is_removed)
 {
     struct text_map map = {0};

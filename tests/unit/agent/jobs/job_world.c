@@ -1,6 +1,7 @@
 /* Drives the pods of job_world.h in steps of 20 ms. */
 #include "job_world.h"
 
+#include "job_tags.h"
 #include "service_tags.h"
 
 #include <stdio.h>
@@ -10,6 +11,8 @@
 
 #define TICK_NS    MILLISECONDS(20)
 #define SILENCE_NS SECONDS(3)
+
+enum { OTHER_TAGS_MAX = 4 };
 
 struct world world;
 
@@ -23,6 +26,22 @@ void world_trace(const struct pod *pod, const char *what, const char *detail)
     if (getenv("JOB_TRACE"))
         printf("%.2f %s %s %s\n", (double)now() / 1e9, pod->host->name, what, detail);
 }
+
+/* --- agents of the last release --- */
+
+static bool is_old_agent; /* while one is taking its step */
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker's option --wrap needs these names. */
+struct job_state __real_job_state_parse(struct span value);
+struct job_state __wrap_job_state_parse(struct span value);
+
+struct job_state __wrap_job_state_parse(struct span value)
+{
+    struct job_state state = __real_job_state_parse(value);
+    state.is_incumbent &= !is_old_agent;
+    return state;
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 /* --- clients --- */
 
@@ -62,6 +81,10 @@ static void notify(void *context, const struct job_notice *notice)
     client->heartbeats += notice->kind == JOB_NOTICE_HEARTBEAT;
     if (notice->reason != JOB_REASON_NONE)
         client->reason = notice->reason;
+    if (notice->kind == JOB_NOTICE_STANDBY)
+        client->has_no_runner = notice->has_no_runner;
+    if (notice->kind == JOB_NOTICE_STOP && notice->reason == JOB_REASON_OTHER_MEMBER)
+        client->pod->displacements++;
     if (notice->kind == JOB_NOTICE_START && client->is_connected) {
         client->run = notice->run;
         begin_work(client);
@@ -87,7 +110,7 @@ static void serve_client(struct client *client, bool may_connect)
 {
     struct pod *pod = client->pod;
     enum job_refusal refusal;
-    char key[32];
+    char key[32], query[128];
     if (client->is_working && pod->is_broken) {
         assert_true(local_jobs_report_failure(pod->jobs, client->run, SPAN_EMPTY, now()));
         end_work(client);
@@ -97,9 +120,10 @@ static void serve_client(struct client *client, bool may_connect)
         client->candidate = NULL;
     } else if (!client->candidate && !client->is_working && may_connect) {
         snprintf(key, sizeof key, "shard-%zu", client->job);
-        client->candidate =
-            local_jobs_stand(pod->jobs, span_text(key), span_text(world.options.query), client,
-                             &refusal, IGNORED_ERROR);
+        snprintf(query, sizeof query, "%s%s", pod->kind == POD_STICKY ? "sticky=true&" : "",
+                 world.options.query);
+        client->candidate = local_jobs_stand(pod->jobs, span_text(key), span_text(query), client,
+                                             &refusal, IGNORED_ERROR);
         client->is_connected = client->candidate != NULL;
     }
 }
@@ -134,7 +158,7 @@ static enum job_tag_result set_tag(void *context, const char *key, const char *v
 static void publish_tags(void *context)
 {
     struct pod *pod = context;
-    struct tag tags[JOBS_MAX + 1];
+    struct tag tags[JOBS_MAX + OTHER_TAGS_MAX];
     BUFFER(meta, LARGE_META_SIZE_MAX);
     for (size_t i = 0; i < pod->tags.count; i++)
         tags[i] =
@@ -177,12 +201,17 @@ static void start_agent(struct pod *pod)
                                              .log = write_log};
     struct serf_config config;
     uint8_t seed[RANDOM_SEED_SIZE];
-    char name[32];
     uint32_t number = (uint32_t)(pod - world.pods);
     serf_config_init_agent(&config, swim_config_lan);
-    snprintf(name, sizeof name, "web-%u-%u", (unsigned)world.options.seed, number);
-    pod->host = network_start(world.network, number, name, &config);
-    host_retry_join(world.network, pod->host, "headless", 0);
+    pod->host = network_start(world.network, number, pod->name, &config);
+    if (world.options.has_service) {
+        pod_set_health(pod, false);
+        pod_set_health(pod, true);
+    }
+    char service[ENDPOINT_TEXT_SIZE];
+    endpoint_text(&world.network->service, service);
+    host_retry_join(world.network, pod->host, world.options.joins_at_random ? service : "headless",
+                    0);
     random_bytes(&world.network->random, seed, sizeof seed);
     pod->jobs = local_jobs_new(&driver, pod->host->serf, seed);
     assert_non_null(pod->jobs);
@@ -222,7 +251,10 @@ static void tick_agent(struct pod *pod)
     local_jobs_set_shutdown(pod->jobs, pod->is_shutting_down);
     local_jobs_follow_members(pod->jobs, now());
     if (now() >= local_jobs_next_step(pod->jobs)) {
+        is_old_agent = pod->kind == POD_OLD;
         local_jobs_step(pod->jobs, now());
+        is_old_agent = false;
+        local_jobs_check_invariants(pod->jobs);
         host_drain(world.network, pod->host);
     }
     if (pod->is_shutting_down && pod->leave_command == 0 &&
@@ -252,14 +284,33 @@ static void tick_pod(struct pod *pod)
 
 /* --- what happens to pods --- */
 
-struct pod *pod_add(void)
+static struct pod *add_named(const char *name)
 {
+    assert_true(world.pod_count < HOSTS_MAX);
     struct pod *pod = &world.pods[world.pod_count++];
+    memcpy(pod->name, name, sizeof pod->name);
+    pod->kind = world.options.kind;
+    if (world.options.mixes_kinds)
+        pod->kind = (enum pod_kind)random_below(&world.network->random, POD_OLD + 1);
     for (size_t worker = 0; worker < WORKERS; worker++)
         for (size_t job = 0; job < JOBS_MAX; job++)
             pod->workers[worker].clients[job] = (struct client){.pod = pod, .job = job};
     start_agent(pod);
     return pod;
+}
+
+struct pod *pod_add(void)
+{
+    char name[sizeof world.pods->name] = "";
+    snprintf(name, sizeof name, "web-%u-%u", (unsigned)world.options.seed,
+             (unsigned)world.pod_count);
+    return add_named(name);
+}
+
+struct pod *pod_replace(const struct pod *old)
+{
+    assert_true(old->is_deleted && !old->jobs);
+    return add_named(old->name);
 }
 
 void pod_stop_workers(struct pod *pod, uint64_t absence)
@@ -297,11 +348,21 @@ void pod_hang_agent(struct pod *pod, uint64_t duration)
     pod->resumes_at = now() + duration;
 }
 
-void pod_set_maintenance(struct pod *pod, bool is_on)
+void pod_set_tag(struct pod *pod, const char *key, const char *value)
 {
-    set_tag(pod, MAINTENANCE_TAG, is_on ? MAINTENANCE_NO_REASON : NULL, false);
+    set_tag(pod, key, value, false);
     publish_tags(pod);
     host_drain(world.network, pod->host);
+}
+
+void pod_set_maintenance(struct pod *pod, bool is_on)
+{
+    pod_set_tag(pod, MAINTENANCE_TAG, is_on ? MAINTENANCE_NO_REASON : NULL);
+}
+
+void pod_set_health(struct pod *pod, bool is_passing)
+{
+    pod_set_tag(pod, SERVICE_TAG_PREFIX "web", is_passing ? "80:passing" : "80:failing");
 }
 
 void pod_isolate(struct pod *pod)
@@ -314,12 +375,25 @@ void pod_isolate(struct pod *pod)
 
 /* --- the world --- */
 
+static void change_random_tag(void)
+{
+    char value[32];
+    struct pod *pod = &world.pods[random_below(&world.network->random, world.pod_count)];
+    if (!pod->jobs || now() + world.options.cpu_wait < pod->resumes_at || pod->leave_command != 0)
+        return;
+    snprintf(value, sizeof value, "%llu", (unsigned long long)(now() / TICK_NS));
+    pod_set_tag(pod, "step", value);
+}
+
 void world_run(uint64_t duration)
 {
     for (uint64_t end = now() + duration; now() < end;) {
         network_run(world.network, TICK_NS);
         for (size_t i = 0; i < world.pod_count; i++)
             tick_pod(&world.pods[i]);
+        if (world.tag_interval > 0 &&
+            random_below(&world.network->random, world.tag_interval) < TICK_NS)
+            change_random_tag();
     }
 }
 

@@ -2,7 +2,8 @@
  *
  * Each pod has a real core on the virtual network, and the agent's real decisions (local_jobs.h).
  * The world knows nothing of elections. It only counts the clients that are working, and fails the
- * test when a job gets a second one. With JOB_TRACE set, it prints what happens. */
+ * test when a job gets a second one. Each step of an agent is followed by a check of its invariants.
+ * With JOB_TRACE set, it prints what happens. */
 #ifndef TESTS_JOB_WORLD_H
 #define TESTS_JOB_WORLD_H
 
@@ -23,7 +24,14 @@ struct client {
     uint64_t stops_at; /* 0 unless it is stopping */
     uint64_t heard_at, run;
     enum job_reason reason; /* the last one */
+    bool has_no_runner;     /* according to its last standby notice */
     unsigned heartbeats;
+};
+
+enum pod_kind {
+    POD_PLAIN,
+    POD_STICKY,
+    POD_OLD, /* its agent ignores the mark of an incumbent, as version 0.14.0 does */
 };
 
 struct worker {
@@ -33,6 +41,8 @@ struct worker {
 
 struct pod {
     struct host *host;
+    char name[32];
+    enum pod_kind kind;
     struct local_jobs *jobs; /* NULL while the agent is down */
     struct text_map tags;
     struct worker workers[WORKERS];
@@ -44,12 +54,17 @@ struct pod {
     bool is_deleted; /* its agent shuts down once the workers have stopped */
     bool is_broken;  /* every run fails */
     unsigned starts, warnings;
+    unsigned displacements; /* of its runners, because another member was preferred */
 };
 
 struct world_options {
     uint64_t seed;
     size_t pods, jobs;
     const char *query;      /* of each request */
+    enum pod_kind kind;     /* of new pods */
+    bool mixes_kinds;       /* each pod gets a random one instead */
+    bool has_service;       /* "web", which turns healthy while an agent starts */
+    bool joins_at_random;   /* through a Kubernetes Service, instead of through all pods */
     uint64_t stop_time;     /* that a client needs */
     bool closes_on_silence; /* before it has stopped, as some HTTP libraries do */
     bool allows_overlap;
@@ -64,6 +79,7 @@ extern struct world {
     unsigned runners[JOBS_MAX];
     uint64_t vacant_since[JOBS_MAX];
     uint64_t longest_vacancy; /* of any job, once it has run */
+    uint64_t tag_interval;    /* if not 0, a random pod changes a tag this often on average */
 } world;
 
 /* Starts the pods at once, and runs until each job has settled on one runner. */
@@ -77,6 +93,8 @@ void world_assert_all_jobs_run(void);
 struct client *world_runner(size_t job);
 
 struct pod *pod_add(void);
+/* Adds a pod with the name of one that is gone, at a new address, as a StatefulSet does. */
+struct pod *pod_replace(const struct pod *old);
 /* Stops the workers gracefully. They come back after `absence`. */
 void pod_stop_workers(struct pod *pod, uint64_t absence);
 /* As Kubernetes does it: the workers stop, and then the agent leaves. */
@@ -87,6 +105,9 @@ void pod_kill_agent(struct pod *pod, uint64_t absence);
 void pod_restart_agent_gracefully(struct pod *pod);
 void pod_hang_agent(struct pod *pod, uint64_t duration);
 void pod_set_maintenance(struct pod *pod, bool is_on);
+void pod_set_health(struct pod *pod, bool is_passing);
+/* Removes the tag if `value` is NULL. The agent loses all tags when it restarts. */
+void pod_set_tag(struct pod *pod, const char *key, const char *value);
 void pod_isolate(struct pod *pod);
 
 #define FOREVER SECONDS(1000000)

@@ -1,9 +1,11 @@
 /* The promises about jobs in docs/guarantees.md, under random faults. The world checks after every
  * start that no other client is working, and each scenario ends with one runner for every job.
  *
- * JOB_SEEDS sets the number of scenarios, and JOB_SEED the first one. */
+ * JOB_SEEDS sets the number of scenarios, and JOB_SEED the first one. No expression draws two random
+ * numbers, because C leaves their order open, and a seed must mean the same to every compiler. */
 #include "job_world.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "unit_test.h"
@@ -49,14 +51,25 @@ static struct pod *pick_victim(void)
     return pod;
 }
 
+/* Every query has a filter on the role, and some also have the service. */
+static void change_selection(struct pod *pod)
+{
+    bool is_selected = below(2) == 0;
+    if (world.options.has_service && below(2) == 0)
+        pod_set_health(pod, is_selected);
+    else
+        pod_set_tag(pod, "role", is_selected ? NULL : "db");
+}
+
 static void disturb_process(struct pod *pod)
 {
-    switch (below(8)) {
+    uint64_t duration = random_duration();
+    switch (below(9)) {
     case 0:
-        pod_kill_worker(pod, below(WORKERS), random_duration());
+        pod_kill_worker(pod, below(WORKERS), duration);
         break;
     case 1:
-        pod_stop_workers(pod, random_duration());
+        pod_stop_workers(pod, duration);
         break;
     case 2:
         pod_restart_agent_gracefully(pod);
@@ -65,24 +78,36 @@ static void disturb_process(struct pod *pod)
         pod_set_maintenance(pod, below(2) == 0);
         break;
     case 4:
+        change_selection(pod);
+        break;
     case 5:
-        pod_hang_agent(pod, random_duration());
+    case 6:
+        pod_hang_agent(pod, duration);
         break;
     default:
-        pod_kill_agent(pod, random_duration());
+        pod_kill_agent(pod, duration);
     }
+}
+
+/* The workers start after their sidecar. */
+static void add_pod(void)
+{
+    uint64_t start_time = random_duration();
+    pod_stop_workers(pod_add(), start_time);
 }
 
 static void scale_or_disturb(void)
 {
     struct pod *pod = pick_victim();
     uint64_t choice = below(8);
-    if (count_serving() < 3 || (choice < 2 && count_serving() < PODS_MAX))
-        pod_stop_workers(pod_add(), random_duration()); /* they start after their sidecar */
-    else if (choice < 3)
+    if (count_serving() < 3 || (choice < 2 && count_serving() < PODS_MAX)) {
+        for (uint64_t count = 1 + below(2); count > 0; count--)
+            add_pod();
+    } else if (choice < 3) {
         pod_delete(pod);
-    else
+    } else {
         disturb_process(pod);
+    }
 }
 
 static void cut_random_links(void)
@@ -117,41 +142,181 @@ static uint64_t setting(const char *name, uint64_t otherwise)
     return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
-/* The queries have stop timeouts of 5 and 15 seconds, and most clients use all of theirs. In every
- * seventh scenario, all agents are starved of CPU. */
-static void run_scenarios(size_t pods, const char *const queries[2], void (*fault)(void))
+static void for_each_seed(void (*run)(uint64_t seed))
 {
     uint64_t first = setting("JOB_SEED", 1), count = setting("JOB_SEEDS", 20);
-    for (uint64_t seed = first; seed < first + count; seed++) {
-        bool is_slow = seed % 3 == 0;
-        uint64_t stop_timeout = is_slow ? SECONDS(15) : SECONDS(5);
-        world_start((struct world_options){
-            .seed = seed,
-            .pods = pods,
-            .jobs = JOBS,
-            .query = queries[is_slow],
-            .stop_time = seed % 5 == 0 ? MILLISECONDS(100) : stop_timeout - MILLISECONDS(100),
-            .closes_on_silence = seed % 2 == 0});
-        world.options.cpu_wait = seed % 7 == 0 ? MILLISECONDS(500) : 0;
-        for (int i = 0; i < FAULTS; i++) {
-            fault();
-            world_run(random_duration());
+    for (uint64_t i = 0; i < count; i++)
+        run(first + i);
+}
+
+/* Each property has its own prime, so that consecutive seeds cover their combinations. */
+static struct world_options options_of(uint64_t seed, const char *parameters)
+{
+    static char query[128];
+    bool has_service = seed % 11 < 4;
+    snprintf(query, sizeof query, "%s&tag=role=(web)?%s", parameters,
+             has_service ? "&service=web" : "");
+    return (struct world_options){.seed = seed,
+                                  .jobs = JOBS,
+                                  .query = query,
+                                  .kind = seed % 13 % 3 == 0 ? POD_PLAIN : POD_STICKY,
+                                  .mixes_kinds = seed % 13 % 3 == 2,
+                                  .has_service = has_service,
+                                  .closes_on_silence = seed % 2 == 0};
+}
+
+/* --- faults --- */
+
+static void end_all_faults(void)
+{
+    network_heal(world.network);
+    world.network->packet_loss = 0;
+    world.options.cpu_wait = 0;
+    world.tag_interval = 0;
+    world_run(SECONDS(30));
+    for (size_t i = 0; i < world.pod_count; i++) {
+        struct pod *pod = &world.pods[i];
+        if (!is_serving(pod))
+            continue;
+        pod_set_tag(pod, "role", NULL);
+        if (world.options.has_service) {
+            pod_set_maintenance(pod, false);
+            pod_set_health(pod, true);
         }
-        network_heal(world.network);
-        world.options.cpu_wait = 0;
-        world_run(SECONDS(180));
-        world_assert_all_jobs_run();
-        world_end();
     }
 }
 
-TEST(runners_never_overlap_through_scaling_and_the_faults_of_workers_and_agents)
+/* The stop timeout is 5 or 15 seconds, and most clients use all of it. In some scenarios, all agents
+ * are starved of CPU, tags keep changing, or packets are lost. */
+static void run_faults(uint64_t seed, size_t pods, unsigned alive, void (*fault)(void))
 {
-    run_scenarios(3, (const char *const[]){"", "stop_timeout=15s"}, scale_or_disturb);
+    char parameters[64];
+    unsigned stop_seconds = seed % 3 == 0 ? 15 : 5;
+    snprintf(parameters, sizeof parameters, "alive=%u&stop_timeout=%us", alive, stop_seconds);
+    struct world_options options = options_of(seed, parameters);
+    options.pods = pods;
+    options.allows_overlap = alive == 1 && fault == partition_or_disturb;
+    options.stop_time =
+        seed % 5 == 0 ? MILLISECONDS(100) : SECONDS(stop_seconds) - MILLISECONDS(100);
+    world_start(options);
+    world.options.cpu_wait = seed % 7 == 0 ? MILLISECONDS(500) : 0;
+    world.options.joins_at_random = seed % 23 % 2 == 0;
+    world.tag_interval = seed % 17 % 2 == 0 ? MILLISECONDS(500) : 0;
+    world.network->packet_loss = seed % 19 % 3 == 0 ? 0.05 : 0;
+    for (int i = 0; i < FAULTS; i++) {
+        fault();
+        world_run(random_duration());
+    }
+    end_all_faults();
+    world_run(SECONDS(150));
+    world_assert_all_jobs_run();
+}
+
+static void run_faults_of_processes(uint64_t seed)
+{
+    run_faults(seed, 3, 1, scale_or_disturb);
+    bool has_old_agent = false;
+    for (size_t i = 0; i < world.pod_count; i++)
+        has_old_agent |= world.pods[i].kind == POD_OLD;
+    for (size_t i = 0; i < world.pod_count && !has_old_agent; i++)
+        if (world.pods[i].kind == POD_STICKY && world.pods[i].displacements > 0)
+            fail_msg("seed %llu: %s has lost a sticky job although it was healthy",
+                     (unsigned long long)seed, world.pods[i].name);
+    world_end();
+}
+
+TEST(runners_never_overlap_and_sticky_ones_stay_through_scaling_and_the_faults_of_processes)
+{
+    for_each_seed(run_faults_of_processes);
+}
+
+static void run_partitions(uint64_t seed)
+{
+    run_faults(seed, 5, 3, partition_or_disturb);
+    world_end();
 }
 
 TEST(with_alive_runners_never_overlap_in_a_partition_either)
 {
-    run_scenarios(5, (const char *const[]){"alive=3", "alive=3&stop_timeout=15s"},
-                  partition_or_disturb);
+    for_each_seed(run_partitions);
+}
+
+static void run_partitions_without_quorum(uint64_t seed)
+{
+    run_faults(seed, 5, 1, partition_or_disturb);
+    world_end();
+}
+
+TEST(without_alive_the_sides_of_a_partition_settle_on_one_runner)
+{
+    for_each_seed(run_partitions_without_quorum);
+}
+
+/* --- rollouts --- */
+
+static void wait_until_joined(const struct pod *pod)
+{
+    while (!is_serving(pod) || host_count(pod->host, STATUS_ALIVE) < 2)
+        world_run(MILLISECONDS(100));
+}
+
+/* A drain is optional, and the pod's workers stop at any time after it. */
+static void terminate(struct pod *pod)
+{
+    if (below(4) > 0)
+        pod_set_maintenance(pod, true);
+    world_run(below(SECONDS(6)));
+    pod_delete(pod);
+    while (pod->jobs)
+        world_run(MILLISECONDS(100));
+}
+
+/* Replaces a pod as a Deployment or a StatefulSet does, or upgrades its agent in place. A new pod's
+ * workers start up to three seconds after it is ready. */
+static struct pod *replace(struct pod *old, uint64_t strategy)
+{
+    struct pod *pod = old;
+    if (strategy == 0) {
+        pod = pod_add();
+    } else if (strategy == 1) {
+        terminate(old);
+        pod = pod_replace(old);
+    } else {
+        pod_restart_agent_gracefully(old);
+        while (old->jobs)
+            world_run(MILLISECONDS(100));
+    }
+    pod_stop_workers(pod, below(SECONDS(3)));
+    wait_until_joined(pod);
+    if (strategy == 0)
+        terminate(old);
+    return pod;
+}
+
+static void run_rollouts(uint64_t seed)
+{
+    struct world_options options = options_of(seed, "stop_timeout=30s");
+    struct pod *pods[PODS_MAX];
+    uint64_t strategy = seed % 3;
+    options.pods = (strategy == 0 ? 1 : 2) + seed % 5;
+    options.stop_time = seed % 7 < 4 ? MILLISECONDS(100) : SECONDS(3);
+    world_start(options);
+    for (size_t i = 0; i < options.pods; i++)
+        pods[i] = &world.pods[i];
+    for (int rollout = 0; rollout < 2; rollout++) {
+        for (size_t i = 0; i < options.pods; i++) {
+            pods[i] = replace(pods[i], strategy);
+            world_run(below(SECONDS(4)));
+        }
+        world_run(SECONDS(15));
+        world_assert_all_jobs_run();
+    }
+    if (world.longest_vacancy >= SECONDS(30))
+        fail_msg("seed %llu: a job has waited for its stop timeout", (unsigned long long)seed);
+    world_end();
+}
+
+TEST(a_rollout_in_which_nothing_crashes_never_waits_for_the_stop_timeout)
+{
+    for_each_seed(run_rollouts);
 }

@@ -2,6 +2,7 @@
 #include "job_world.h"
 
 #include "election.h"
+#include "job_health.h"
 
 #include <stdio.h>
 
@@ -308,5 +309,38 @@ TEST(a_member_without_clients_has_no_tag_and_no_timer)
     assert_int_equal(pod->tags.count, 0);
     world_run(SECONDS(60));
     assert_true(local_jobs_next_step(pod->jobs) == UINT64_MAX);
+    world_end();
+}
+
+static void kill_runners_worker(void)
+{
+    struct client *runner = world_runner(0);
+    for (size_t worker = 0; worker < WORKERS; worker++)
+        if (runner == &runner->pod->workers[worker].clients[0])
+            pod_kill_worker(runner->pod, worker, 0);
+}
+
+TEST(a_job_that_keeps_losing_its_worker_gets_a_warning_but_is_neither_slowed_nor_moved)
+{
+    struct pod *pod = start(2, "");
+    for (unsigned deaths = 1; deaths <= 20; deaths++) {
+        kill_runners_worker();
+        assert_ptr_equal(runner_after(MILLISECONDS(1100)), pod);
+        assert_int_equal(local_jobs_warnings(pod->jobs).count, deaths >= 5);
+    }
+    assert_int_equal(pod->warnings, 1);
+    world_run(JOB_STABLE_NS);
+    assert_int_equal(local_jobs_warnings(pod->jobs).count, 0);
+    world_end();
+}
+
+TEST(a_worker_that_is_replaced_now_and_then_causes_no_warning)
+{
+    struct pod *pod = start(1, "");
+    for (int deaths = 0; deaths < 6; deaths++) {
+        world_run(JOB_STABLE_NS);
+        kill_runners_worker();
+    }
+    assert_int_equal(pod->warnings, 0);
     world_end();
 }

@@ -1,0 +1,117 @@
+/* Names the phase that a job is in on this member, and checks what must hold in each one.
+ *
+ * No decision depends on a phase. local_job.c decides from deadlines, because several of them can
+ * run at once, and the phase is the one that matters most. docs/design.md has the table. */
+#include "jobs_internal.h"
+
+#include <assert.h>
+
+enum {
+    SHOWS_NOTHING = 1 << JOB_ROLE_NONE,
+    SHOWS_STOPPED = 1 << JOB_ROLE_STOPPED,
+    SHOWS_CANDIDATE = 1 << JOB_ROLE_CANDIDATE,
+    SHOWS_CLAIM = 1 << JOB_ROLE_RUNNER,
+};
+
+/* clang-format off */
+static const struct {
+    const char *name;
+    unsigned roles; /* that its tag may show */
+    bool may_be_incumbent;
+} phases[] = {
+    [JOB_PHASE_ABSENT]      = {"absent",      SHOWS_NOTHING},
+    [JOB_PHASE_ORPHANED]    = {"orphaned",    SHOWS_NOTHING | SHOWS_CLAIM, .may_be_incumbent = true},
+    [JOB_PHASE_STANDBY]     = {"standby",     SHOWS_CANDIDATE},
+    [JOB_PHASE_ABSTAINING]  = {"abstaining",  SHOWS_STOPPED},
+    [JOB_PHASE_CLAIMING]    = {"claiming",    SHOWS_CLAIM, .may_be_incumbent = true},
+    [JOB_PHASE_RUNNING]     = {"running",     SHOWS_CLAIM, .may_be_incumbent = true},
+    [JOB_PHASE_YIELDING]    = {"yielding",    SHOWS_CLAIM, .may_be_incumbent = true},
+    [JOB_PHASE_STOPPING]    = {"stopping",    SHOWS_CLAIM, .may_be_incumbent = true},
+    [JOB_PHASE_BACKING_OFF] = {"backing off", SHOWS_CLAIM, .may_be_incumbent = true},
+    [JOB_PHASE_HOLDING]     = {"holding",     SHOWS_CLAIM},
+    [JOB_PHASE_RELEASED]    = {"released",    SHOWS_STOPPED},
+};
+/* clang-format on */
+
+static enum job_phase find_phase(const struct local_job *job, uint64_t now)
+{
+    const struct election *election = &job->election;
+    if (job->run.runner && job->run.stop_deadline != 0)
+        return JOB_PHASE_STOPPING;
+    if (job->run.runner)
+        return election->chosen ? JOB_PHASE_RUNNING : JOB_PHASE_YIELDING;
+    if (job_may_have_orphan(job, now))
+        return JOB_PHASE_ORPHANED;
+    if (election->chosen)
+        return now < job->restart_at ? JOB_PHASE_BACKING_OFF : JOB_PHASE_CLAIMING;
+    if (job->published.role == JOB_ROLE_RUNNER)
+        return JOB_PHASE_HOLDING;
+    if (job->published.role == JOB_ROLE_NONE)
+        return JOB_PHASE_ABSENT;
+    if (!job_is_standing(job, now))
+        return JOB_PHASE_RELEASED;
+    bool abstains = election->quarantine_until != 0 || job_lease_is_cut_off(&job->lease, now);
+    return abstains ? JOB_PHASE_ABSTAINING : JOB_PHASE_STANDBY;
+}
+
+void job_phase_update(struct local_job *job, uint64_t now)
+{
+    enum job_phase phase = find_phase(job, now);
+    if (phase != job->phase)
+        local_job_log(job, LOG_LEVEL_DEBUG, "changes from %s to %s", phases[job->phase].name,
+                      phases[phase].name);
+    job->phase = phase;
+}
+
+/* --- invariants --- */
+
+/* A tag that the agent has refused is removed, and the next step stops the runner. */
+static void check_tag(const struct local_job *job)
+{
+    if (job->tag_result != JOB_TAG_SET)
+        return;
+    assert(phases[job->phase].roles & 1U << job->published.role);
+    assert(!job->published.is_incumbent ||
+           (phases[job->phase].may_be_incumbent && job->terms->is_sticky));
+    assert(!job->published.is_waiting || !job->run.runner || job->phase == JOB_PHASE_STOPPING);
+}
+
+static void check_working_runner(const struct local_job *job, uint64_t now)
+{
+    assert(!job_may_have_orphan(job, now) && job_lease_permits(&job->lease, now));
+    assert(!job->jobs->is_shutting_down && job->jobs->state != MEMBER_LIST_NOT_JOINED);
+    assert(job->election.quarantine_until == 0);
+    assert(job->election.is_incumbent == job->terms->is_sticky);
+    assert(job->phase == JOB_PHASE_RUNNING || job->terms->is_sticky);
+    assert(job->is_selected || (job->phase == JOB_PHASE_YIELDING && job->is_only_drained));
+}
+
+/* Returns the number of the job's candidates. */
+static size_t check_candidates(const struct local_job *job)
+{
+    size_t count = 0;
+    bool lists_runner = false;
+    for (const struct job_candidate *each = job->candidates; each; each = each->next) {
+        assert(each->job == job);
+        lists_runner |= each == job->run.runner;
+        count++;
+    }
+    assert(!job->run.runner || (lists_runner && job->run.runner->terms == job->terms));
+    return count;
+}
+
+void local_jobs_check_invariants(const struct local_jobs *jobs)
+{
+    size_t candidates = 0;
+    for (size_t i = 0; i < jobs->count; i++) {
+        const struct local_job *job = jobs->jobs[i];
+        assert(i == 0 || strcmp(jobs->jobs[i - 1]->tag, job->tag) < 0);
+        candidates += check_candidates(job);
+        check_tag(job);
+        if (job->phase == JOB_PHASE_RUNNING || job->phase == JOB_PHASE_YIELDING)
+            check_working_runner(job, jobs->stepped_at);
+        if (job->phase == JOB_PHASE_STOPPING)
+            assert(jobs->stepped_at <= job->run.stop_deadline);
+    }
+    assert(candidates == jobs->candidate_count);
+}
