@@ -2,13 +2,13 @@
 removes the limit has to remove its exception from the manual too."""
 
 import json
+import os
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from test_found_by_search import SIMULATOR
-
+SIMULATOR = Path(os.environ.get("CSERF_BINARY", Path(__file__).parents[2] / "build/serf")).with_name("serf-sim")
 pytestmark = pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not built beside the program")
 
 # The scenario, its seed, the invariant that it violates, and the words with which the manual's exception begins.
