@@ -120,8 +120,8 @@ class Job {
   #note(error) {
     // Version 0.14.0 has one code for every bad parameter, so only its message tells them apart.
     if (error.code === "not-found" || error.message.startsWith('unknown parameter "sticky"')) {
-      const needs = this.#sticky ? "sticky jobs need cserf 0.15.0" : "jobs need cserf 0.14.0";
-      error = new CserfError(`${needs} or later; upgrade the agent`, "agent-too-old", { cause: error });
+      const needs = this.#sticky ? "sticky jobs need cserf 0.15.0 or later" : "jobs need cserf 0.14.0 or later";
+      error = new CserfError(`${needs}; upgrade the agent`, "agent-too-old", { cause: error });
     }
     if (this.#closed.signal.aborted || error.code === this.error?.code) return;
     this.#logger.error(`cserf: Job "${this.name}" cannot run in this process: ${error.message}`);

@@ -153,8 +153,8 @@ class Job:
     def _note(self, error: CserfError) -> None:
         # Version 0.14.0 has one code for every bad parameter, so only its message tells them apart.
         if error.code == "not-found" or str(error).startswith('unknown parameter "sticky"'):
-            needs = "sticky jobs need cserf 0.15.0" if self._sticky else "jobs need cserf 0.14.0"
-            error = CserfError(f"{needs} or later; upgrade the agent", "agent-too-old")
+            needs = "sticky jobs need cserf 0.15.0 or later" if self._sticky else "jobs need cserf 0.14.0 or later"
+            error = CserfError(f"{needs}; upgrade the agent", "agent-too-old")
         if not self._closed.is_set() and (not self.error or self.error.code != error.code):
             log.error("Job %r cannot run in this process: %s", self.name, error, exc_info=traceback_of(error))
             self.error = error
