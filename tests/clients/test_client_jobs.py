@@ -76,3 +76,13 @@ def test_likely_mistakes_are_logged(apps, language, agent):
     app.wait_status(jobs={"invalid": "invalid-parameter", "misspelled": False})
     app.wait_log("is on standby")
     assert "cannot run in this process" in app.log()
+
+
+def test_a_job_that_waits_long_for_a_new_agent_says_why(apps, agent):
+    started = [apps.start(language, agent) for language in OTHER]
+    for app in started:
+        app.job(app.name, stop_timeout=300)
+    for app in started:
+        app.wait_log("has no runner in the cluster")
+        assert app("reason", app.name) == "agent-starting"
+        assert len(app.log().splitlines()) == 1 and "agent-starting" in app.log()
