@@ -140,6 +140,21 @@ def test_a_missing_or_old_agent_is_logged_once_and_the_job_starts_after_an_upgra
     assert worker.log().count("can run in this process again") == 1
 
 
+def test_a_job_without_any_runner_says_why_once_and_an_ordinary_standby_is_silent(start, cluster, tmp_path):
+    agent = cluster.agent(OURS)
+    runner = start(agent, "returns", **QUICK)
+    runner.wait_log("started")
+    standby = start(agent, "returns", **QUICK)
+    misspelled = start(agent, job=Job(tmp_path, "misspelled"), Service="wbe")
+    waiting = start(agent, job=Job(tmp_path, "waiting"), StopTimeout=300 * SECOND)
+    waiting.wait_log("has no runner in the cluster, and is on standby here (agent-starting)")
+    time.sleep(QUIET_S)
+    assert [len(worker.log().splitlines()) for worker in (standby, misspelled, waiting)] == [0, 1, 1]
+    assert "is on standby" in misspelled.log()
+    standby.terminate()
+    assert standby.wait(TIMEOUT_S) == 0
+
+
 @pytest.fixture
 def fake_agent(cluster):
     """A listener, whose address is that of an agent that has not been started."""
