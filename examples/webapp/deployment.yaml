@@ -16,7 +16,7 @@ spec:
       annotations:
         cserf/services: web=http://127.0.0.1:8080/ready
     spec:
-      # The default. It covers the preStop hook (2 s), the job's stop timeout (20 s) and the agent's leave.
+      # The default. It covers the preStop hook (5 s), the job's stop timeout (20 s) and the agent's leave.
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         - maxSkew: 1
@@ -36,8 +36,10 @@ spec:
             httpGet: {path: /ready, port: http}
             periodSeconds: 2
           lifecycle:
-            preStop: # Requests keep arriving until the Service has dropped this pod.
-              exec: {command: [sleep, "2"]}
+            # Requests keep arriving until the Service has dropped this pod, and the scheduler has to keep running
+            # until its successor is ready, which takes two seconds.
+            preStop:
+              exec: {command: [sleep, "5"]}
           securityContext:
             runAsNonRoot: true
             allowPrivilegeEscalation: false
