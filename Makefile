@@ -187,7 +187,7 @@ release-check: ## check versions and upgrade notes, then run the last release's 
 	@tools/unpack-serf
 	@tools/release-check
 	@tools/install-kubernetes-tools --optional
-	@$(PYTHON) tools/run-tests released
+	@$(PYTHON) tools/run-tests $(if $(filter-out 0,$(FRESH)),--fresh) released
 
 bench: ## benchmark against HashiCorp Serf, in 70 to 125 minutes: make bench ROW=packets QUICK=1
 	@tools/install-packages build cluster bench

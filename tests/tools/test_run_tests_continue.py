@@ -35,7 +35,7 @@ class Clone:
         add_tool(tree, "build-release", "echo build >>control/ran; mkdir -p dist; touch dist/serf; test ! -e control/fail-build")
         runner = tree / "tools/run-tests"
         runner.write_text(runner.read_text().replace(
-            '"all": everything', '"all": lambda: [[BUILD, ARTIFACT["release"]], suites.jobs(files("release"))]'))
+            '"all": everything', '"all": lambda **_: [[BUILD, ARTIFACT["release"]], suites.jobs(files("release"))]'))
         self.git("init")
         self.commit()
 

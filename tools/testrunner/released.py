@@ -5,10 +5,13 @@ where a reviewer sees each change, and to know the fields that the HTTP API has 
 
 They run in two copies of that release. One keeps its manifests, which must still work with the current program. The
 other gets the current manifests, charts and alert rules, for the tests of those. Tests that install a package get the
-current one."""
+current one.
+
+A file that is identical to today's, together with all its inputs, is left to today's copy (see inputs.py)."""
 
 import ast
 import dataclasses
+import enum
 import fnmatch
 import json
 import os
@@ -19,9 +22,10 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
-from testrunner import artifacts, suites
+from testrunner import artifacts, inputs, suites
 from testrunner.schedule import Job
-from testrunner.tally import ALL, ROOT, Tally, run
+from testrunner.source import source_files
+from testrunner.tally import ALL, ROOT, Tally, log, run
 
 ACCEPTED = os.path.join(ROOT, "tests", "accepted_differences.txt")
 # These files test that release's source tree, developer tools or artifacts, and not the program.
@@ -45,6 +49,13 @@ OPENAPI = "docs/openapi.json"
 LIBRARY = "tests/packaging/test_released_library.py"  # builds that release's C tests against the current libcserf
 OUTPUT = "tests/packaging/test_released_output.py"  # compares what that release and this one print
 OUTPUT_PREFIX = "output "  # of the accepted differences that only that file reads
+
+
+class Unchanged(enum.Enum):
+    """What happens to a released file that is the same test as today's."""
+    RUN = enum.auto()
+    SKIP = enum.auto()  # for a run that includes all of today's tests anyway
+    REPLACE = enum.auto()  # Today's copy takes its place, so that a saved result of that copy counts.
 
 
 def accepted(path: str = ACCEPTED) -> tuple[str, list[tuple[str, str]]]:
@@ -125,7 +136,8 @@ def bring_up_to_date(tree: str, differences: Collection[tuple[str, str]]) -> Non
     if (path := Path(tree, OPENAPI)).exists():
         description = json.loads(path.read_bytes())
         add_new_fields(description, json.loads(Path(ROOT, OPENAPI).read_bytes()))
-        path.write_text(json.dumps(description), "utf-8")
+        if description != json.loads(path.read_bytes()):  # Otherwise it would look changed to the tests that read it.
+            path.write_text(json.dumps(description), "utf-8")
 
 
 def version_of(tree: str) -> bytes:
@@ -187,7 +199,30 @@ def unpack(commit: str, tree: str, differences: Collection[tuple[str, str]]) -> 
     return True
 
 
-def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
+def changed_inputs(files: Sequence[suites.Selection]) -> dict[suites.Selection, str | None]:
+    """Returns for each released file an input that has changed since, or None if there is none."""
+    current = source_files()
+    if not current:
+        return {file: "the list of today's files, which git cannot provide" for file in files}
+    comparisons = {tree: inputs.Comparison(tree, ROOT, current) for tree in {file.tree for file in files}}
+    return {file: comparisons[file.tree].changed_input(file.path) for file in files}
+
+
+def explanation(changes: dict[suites.Selection, str | None]) -> Iterator[str]:
+    """Returns lines that say which files are skipped, and why each of the others is not."""
+    skipped = [file for file in changes if not changes[file]]
+    yield (f"Skipping {len(skipped)} of the last release's {len(changes)} test files, because they and all their inputs are "
+           "unchanged. Today's copies cover them. FRESH=1 runs them all.")
+    groups: dict[str, list[str]] = {}
+    for file, changed in changes.items():
+        reason = ("skipped" if not changed else "runs, because it has changed" if changed == file.path else
+                  f"runs, because of a change to {changed}")
+        groups.setdefault(reason, []).append(file.path.removeprefix("tests/"))
+    for reason, paths in sorted(groups.items()):
+        yield f"    {reason}: {' '.join(dict.fromkeys(paths))}"
+
+
+def jobs(only: Sequence[str] = (), unchanged: Unchanged = Unchanged.RUN) -> Iterator[Job]:
     """Returns the jobs for all tests of the last release, or only for those given as PATH or PATH::TEST."""
     commit, differences = accepted()
     program_tree = os.path.join(ROOT, "build", f"released-{commit[:7]}")
@@ -204,6 +239,13 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
              for path in paths if not matches(path, (*NOT_OF_THE_PROGRAM, OUTPUT))]
     files += [suites.Selection(path, tree=manifests_tree, origin="of the last release, on the current manifests")
               for path in paths if matches(path, OF_THE_MANIFESTS)]
+    if unchanged is not Unchanged.RUN and not only:
+        changes = changed_inputs(files)
+        log("\n".join(explanation(changes)))
+        files = [file for file in files if changes[file]]
+        if unchanged is Unchanged.REPLACE:
+            for file in {dataclasses.replace(file, tree=ROOT, origin="") for file in changes if not changes[file]}:
+                yield from suites.jobs_of_file(file, slow=includes_slow_tests(file))
     found = [job for file in files for job in jobs_of_file(file, only, dict(differences))]
     if only and not found:
         sys.exit(f"tools/run-tests: '{' '.join(only)}' names no test of the last release; give one PATH or PATH::TEST")
@@ -215,11 +257,14 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     yield from found
 
 
-def jobs_of_file(file: suites.Selection, only: Sequence[str], reasons: dict[str, str]) -> Iterator[Job]:
+def includes_slow_tests(file: suites.Selection) -> bool:
     """Nearly every test that installs a package is slow, so those run even outside `make test-all`."""
-    installs = suites.needs_packages(file.path, file.tree)
+    return ALL or suites.needs_packages(file.path, file.tree)
+
+
+def jobs_of_file(file: suites.Selection, only: Sequence[str], reasons: dict[str, str]) -> Iterator[Job]:
     if not only or file.path in only:
-        found = list(suites.jobs_of_file(file, slow=ALL or installs or bool(only)))
+        found = list(suites.jobs_of_file(file, slow=includes_slow_tests(file) or bool(only)))
     else:
         chosen = [test for test in only if test.partition("::")[0] == file.path]
         found = [suites.job_of_tests(file, chosen)] if chosen else []

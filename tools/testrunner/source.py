@@ -41,10 +41,15 @@ def _git(*arguments: str) -> str:
     return result.stdout if result.returncode == 0 else ""
 
 
+def source_files() -> list[str]:
+    """Returns the files that git does not ignore, or none outside a clone."""
+    return _git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")[:-1]
+
+
 def current(without: str = "") -> str:
     """Returns a digest of the files that git does not ignore, except those that match `without`. Outside a clone, it returns
     the empty string, which matches no source."""
-    listed = _git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")[:-1]
+    listed = source_files()
     return of_files(set(listed) - {DURATIONS, *fnmatch.filter(listed, without)}) if listed else ""
 
 
