@@ -133,7 +133,7 @@ def test_a_member_that_has_missed_a_drain_does_not_rely_on_the_older_tags():
     assert_passes("missed-drain", 1)
 
 
-@pytest.mark.parametrize("seed", [11, 12])
+@pytest.mark.parametrize("seed", [11, 12, 231, 258])
 def test_a_resumed_member_spreads_no_old_leave_and_relies_on_no_old_tags(seed):
     assert_passes("leave-from-a-backlog", seed)
 
