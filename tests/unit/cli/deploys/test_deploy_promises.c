@@ -627,6 +627,22 @@ TEST(a_deploy_survives_a_graceful_restart_of_an_agent_that_is_still_saving_its_v
     assert_true(run_scenario(5002971, NULL, tested));
 }
 
+/* These scenarios break a promise as the checker reads it, for a reason that docs/guarantees.md gives. */
+TEST(known_limits_still_apply)
+{
+    static const uint64_t seeds[] = {
+        /* "If the current instances fail or are drained, the outdated ones serve again." That includes
+         * the oldest, even if another outdated one is newer. */
+        1799080270691648,
+        /* "A verified instance may be put into maintenance, and its failures are then ignored." This one
+         * resets, and leaves before its new agent has answered a poll. */
+        1799080270693416,
+    };
+    size_t tested[PROMISES] = {0};
+    for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++)
+        assert_false(run_scenario(seeds[i], NULL, tested));
+}
+
 /* Few random scenarios get this far. */
 TEST(the_summary_does_not_call_a_machine_untouched_that_has_shut_down_in_its_turn_and_returned)
 {
