@@ -31,7 +31,7 @@ void last_tags_note_outage(struct core *core, uint64_t absence)
 
 void last_tags_note_force_leave(struct member_record *record)
 {
-    if (!last_tags_may_be_missed(record))
+    if (record->status != STATUS_LEFT)
         record->forced_here = 1;
 }
 

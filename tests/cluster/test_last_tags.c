@@ -69,6 +69,18 @@ TEST(all_members_rely_on_the_tags_of_a_crashed_member_that_is_forced_to_leave)
     network_free(network);
 }
 
+TEST(force_leave_of_a_member_that_has_left_changes_nothing)
+{
+    struct network *network = cluster(MEMBERS, NULL);
+    host_leave(network, &network->hosts[LEAVER]);
+    network_run(network, SECONDS(5));
+    network_kill(network, &network->hosts[LEAVER]);
+    force_leave(network);
+    for (uint32_t i = WITNESS; i < MEMBERS; i++)
+        assert_false(misses_tags(network, i));
+    network_free(network);
+}
+
 TEST(the_member_that_forces_a_leave_relies_on_the_tags_even_before_the_failure_is_detected)
 {
     for (uint32_t size = 2; size <= MEMBERS; size += MEMBERS - 2) {
