@@ -43,7 +43,7 @@ struct service_turns {
     char respelled_name[sizeof DEPLOY_QUERY_PREFIX + SERVICE_NAME_SIZE_MAX]; /* of its query */
     struct effect postponed;       /* its query during `is_erasing`, if a client decides the turn */
     struct buffer postponed_texts; /* what that points into; otherwise empty */
-    uint64_t client_due; /* the next look for a client's response, even if the rollout has died */
+    uint64_t client_due; /* the next look for the end of the turn, even if the rollout has died */
 };
 
 /* --- participant.c --- */
@@ -83,7 +83,8 @@ void turn_erase_version(struct service_turns *turns);
 /* Drops the query and the scripts of the last turn. */
 void turn_forget(struct service_turns *turns);
 
-/* Finishes an installation by a client if that has responded, or can no longer do so. */
+/* Finishes an installation by a client if that has responded, or can no longer do so. Notices
+ * if scripts have been dropped. */
 void turn_follow_client(struct service_turns *turns);
 
 /* --- queued_turn.c --- */

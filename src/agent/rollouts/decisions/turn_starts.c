@@ -63,11 +63,26 @@ void participant_scripts_ended(struct participant *participant, uint64_t now, ui
             finish_deploy(turns, status == 0);
 }
 
+/* Scripts that are admitted just as their query expires never start, and nothing reports their end.
+ * The instance is then no longer in its turn, and may be outdated. */
+static void follow_expired_scripts(struct service_turns *turns)
+{
+    struct participant *participant = turns->participant;
+    if (turn_is_running(turns))
+        turns->client_due = participant->now + CLIENT_POLL_INTERVAL_NS;
+    else
+        participant_members_changed(participant, participant->now);
+}
+
 void turn_follow_client(struct service_turns *turns)
 {
     turns->client_due = TIMER_NEVER;
-    if (!turns->is_installing || turns->scripts)
+    if (!turns->is_installing)
         return;
+    if (turns->scripts) {
+        follow_expired_scripts(turns);
+        return;
+    }
     enum turn_query_state state = query_state(turns);
     if (state == TURN_QUERY_UNANSWERED)
         turns->client_due = turns->participant->now + CLIENT_POLL_INTERVAL_NS;
@@ -135,10 +150,12 @@ void participant_saved(struct service_turns *turns, uint64_t now)
     assert(turns->is_erasing);
     turns->participant->now = now;
     turns->is_erasing = false;
-    if (turns->scripts)
-        turn_emit(turns, TURN_EFFECT_ADMIT)->scripts = turns->scripts;
-    else
+    if (!turns->scripts) {
         run_handlers(turns, &turns->postponed);
+        return;
+    }
+    turn_emit(turns, TURN_EFFECT_ADMIT)->scripts = turns->scripts;
+    turns->client_due = turns->expires_at > now ? turns->expires_at : now;
 }
 
 /* --- starts --- */

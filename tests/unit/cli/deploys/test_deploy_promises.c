@@ -627,6 +627,12 @@ TEST(a_deploy_survives_a_graceful_restart_of_an_agent_that_is_still_saving_its_v
     assert_true(run_scenario(5002971, NULL, tested));
 }
 
+TEST(an_instance_whose_turn_expires_while_its_version_is_erased_is_still_reported_as_outdated)
+{
+    size_t tested[PROMISES] = {0};
+    assert_true(run_scenario(1799081235710437, NULL, tested));
+}
+
 /* These scenarios break a promise as the checker reads it, for a reason that docs/guarantees.md gives. */
 TEST(known_limits_still_apply)
 {
@@ -637,6 +643,8 @@ TEST(known_limits_still_apply)
         /* "A verified instance may be put into maintenance, and its failures are then ignored." This one
          * resets, and leaves before its new agent has answered a poll. */
         1799080270693416,
+        /* "Until it has rejoined, its failures go unnoticed." */
+        1799081235712092,
     };
     size_t tested[PROMISES] = {0};
     for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++)
