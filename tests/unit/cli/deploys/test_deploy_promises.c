@@ -640,6 +640,7 @@ TEST(known_limits_still_apply)
         /* "If the current instances fail or are drained, the outdated ones serve again." That includes
          * the oldest, even if another outdated one is newer. */
         1799080270691648,
+        1799081562769346,
         /* "A verified instance may be put into maintenance, and its failures are then ignored." This one
          * resets, and leaves before its new agent has answered a poll. */
         1799080270693416,
