@@ -1,4 +1,4 @@
-/* The promises about jobs in docs/guarantees.md, under random faults. The world checks after every
+/* The promises about jobs in docs/jobs.md, under random faults. The world checks after every
  * start that no other client is working, and each scenario ends with one runner for every job.
  *
  * JOB_SEEDS sets the number of scenarios, and JOB_SEED the first one. No expression draws two random
