@@ -40,6 +40,7 @@ void local_job_follow_terms(struct local_job *job)
     job->election.quorum = job->terms->quorum;
     job->election.delay = job->terms->delay;
     job->election.is_sticky = job->terms->is_sticky;
+    job->election.is_incumbent &= job->terms->is_sticky;
     reset_lease(job);
     job->jobs->is_stale = true;
 }

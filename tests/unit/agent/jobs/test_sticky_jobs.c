@@ -228,3 +228,18 @@ TEST(a_job_that_keeps_failing_moves_although_it_is_sticky)
     assert_int_equal(other->starts, JOBS);
     world_end();
 }
+
+TEST(a_member_whose_next_worker_is_not_sticky_drops_the_mark)
+{
+    start(1, "");
+    struct pod *pod = &world.pods[0];
+    pod->kind = POD_PLAIN;
+    pod_kill_worker(pod, 1, 0);
+    pod_kill_worker(pod, 2, 0);
+    world_run(SECONDS(1));
+    pod->is_broken = true;
+    world_run(MILLISECONDS(100)); /* The job backs off, so no start renews the tag. */
+    pod->is_broken = false;
+    assert_string_equal(text_map_find(&pod->tags, span_text("job:shard-0")), "running:5");
+    world_end();
+}
