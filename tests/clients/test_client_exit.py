@@ -88,6 +88,46 @@ def test_a_program_that_lives_on_in_a_pool_is_told_that_its_job_has_stopped():
     assert "keep the main thread alive" in log
 
 
+def test_a_program_that_lives_on_in_a_child_process_is_told_that_its_job_has_stopped():
+    _, log = run_script("python", None, PROGRAM + """
+    import logging
+    logging.getLogger("cserf").addFilter(lambda record: threading.Timer(0.5, stop_children.set).start() or True)
+    cluster.job("consumer", consume)
+    working.acquire()
+    forking.Process(target=stop_children.wait, args=[20]).start()
+    """)
+    assert "keep the main thread alive" in log
+
+
+def test_importing_the_client_does_not_make_exit_handlers_run_before_the_children_have_ended():
+    assert run_script("python", None, """
+        import atexit, multiprocessing, time, cserf
+
+        cluster = cserf.connect(standalone=True)
+        atexit.register(lambda: print(child.exitcode))
+        child = multiprocessing.get_context("fork").Process(target=time.sleep, args=[1])
+        child.start()
+    """) == (["0"], "")
+
+
+def test_a_job_that_is_added_after_the_main_thread_has_ended_stops_with_the_last_thread():
+    assert run_script("python", None, PROGRAM + """
+    def live_on():
+        threading.main_thread().join()
+        cluster.job("consumer", in_a_thread, stop_timeout=60)
+        working.acquire()
+
+    def in_a_thread(stopping):
+        stopped.append(stopping)
+        consume(stopping)
+
+    import atexit
+    stopped = []
+    atexit.register(lambda: print(stopped[0].wait(20)))
+    threading.Thread(target=live_on).start()
+    """) == (["True"], "")
+
+
 def test_a_child_of_multiprocessing_sends_its_invalidations_before_it_exits(apps, agent):
     reader = apps.start("node", agent)
     apps.warm("home", "about")

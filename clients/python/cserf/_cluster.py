@@ -15,7 +15,7 @@ from functools import partial
 from ._agent import Agent, backoff, duration, url
 from ._cache import EVENT_PREFIX, Cache, Caches, Value
 from ._errors import CserfError
-from ._exit import call_at_exit, is_multiprocessing_child, warn_if_still_alive
+from ._exit import call_at_exit, call_before_pools_are_joined, is_multiprocessing_child, warn_if_still_alive
 from ._job import Job, checked_run, run_until_stopped, start_and_stop
 from ._listeners import RESET, Listeners
 from ._messages import Event, Query, Record, Response, payload_of, to_bytes
@@ -157,6 +157,7 @@ class Cluster:
             raise TypeError("a job needs either a function to run, or both start= and stop=")
         target = url("job", _checked(name), tags, service=service, alive=alive,
                      delay=duration(delay), stop_timeout=duration(stop_timeout), sticky="true" if sticky else None)
+        call_before_pools_are_joined(_stop_jobs_at_exit)
         with lock:
             self._check_open()
             job = Job(self._agent, name, target, work, stop_timeout, sticky)
@@ -362,16 +363,22 @@ def _stop_jobs_at_exit() -> None:
         clusters = list(_open_clusters)
         jobs = [job for cluster in clusters for job in cluster._jobs if not job._closed.is_set()]
     _stop_jobs(jobs)
-    for cluster in clusters:
-        with lock:
+    with lock:
+        for cluster in clusters:
             cluster._jobs.difference_update(jobs)  # close() must not wait for them again.
-        # A child of multiprocessing never calls atexit.
-        if is_multiprocessing_child() and not cluster.flush():
-            log.error("Exiting with events or invalidations that the agent has not accepted")
     if jobs:
-        warn_if_still_alive("Stopped all jobs because the main thread has ended, although a pool still has work; "
-                            "keep the main thread alive for as long as the jobs should run")
+        warn_if_still_alive("Stopped all jobs because the main thread has ended, although a pool or a child process "
+                            "still has work; keep the main thread alive for as long as the jobs should run")
+
+
+def _flush_at_exit_of_child() -> None:
+    """A child of multiprocessing never calls atexit."""
+    with lock:
+        clusters = list(_open_clusters) if is_multiprocessing_child() else []
+    for cluster in clusters:
+        if not cluster.flush():
+            log.error("Exiting with events or invalidations that the agent has not accepted")
 
 
 os.register_at_fork(after_in_child=_restart_in_child)
-call_at_exit(_stop_jobs_at_exit)
+call_at_exit(_flush_at_exit_of_child)

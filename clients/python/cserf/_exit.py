@@ -12,7 +12,8 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
+from typing import Any
 
 from ._threads import log, spawn
 
@@ -23,10 +24,26 @@ POOLS = {"concurrent.futures.thread": "_threads_queues", "concurrent.futures.pro
 
 def call_at_exit(function: Callable[[], None]) -> None:
     """Calls `function` once the main thread and the program's other non-daemon threads have ended."""
-    _pool_threads()  # Hooks run in reverse order, so those of the pools must be registered first.
-    # The standard library's pools use the same private function. It refuses once the main thread has ended.
-    with contextlib.suppress(AttributeError, RuntimeError):
+    try:
+        # The standard library's pools use the same private function.
         getattr(threading, "_register_atexit")(partial(_after_main_thread, function))
+    except AttributeError:
+        pass
+    except RuntimeError:  # The main thread has ended already.
+        _after_main_thread(function)
+
+
+@cache
+def call_before_pools_are_joined(function: Callable[[], None]) -> None:
+    """Like call_at_exit(), and only once. Hooks run in reverse order, so this imports the pools first.
+
+    That import also registers the `atexit` handler in which multiprocessing waits for its children. Every
+    later handler runs before that wait, so this must not be called as early as the import of cserf.
+    """
+    for module in POOLS:
+        with contextlib.suppress(Exception):  # Not every platform has both modules.
+            importlib.import_module(module)
+    call_at_exit(function)
 
 
 def is_multiprocessing_child() -> bool:
@@ -35,13 +52,15 @@ def is_multiprocessing_child() -> bool:
 
 
 def warn_if_still_alive(message: str) -> None:
-    """Nothing tells a pool that works for a job from one in which the program lives on, except that the latter goes on."""
+    """Nothing tells a job's pool or child from one in which the program lives on, except that the latter goes on."""
+    children = _child_processes()
+
     def warn() -> None:
         time.sleep(EXIT_GRACE_S)
-        if any(thread.is_alive() for thread in _pool_threads()):
+        if any(thread.is_alive() for thread in _pool_threads()) or any(map(_is_running, children)):
             log.warning("%s", message)
 
-    if _pool_threads():
+    if _pool_threads() or children:
         with contextlib.suppress(RuntimeError):
             spawn("exit", warn)
 
@@ -49,9 +68,22 @@ def warn_if_still_alive(message: str) -> None:
 def _pool_threads() -> set[threading.Thread]:
     threads: set[threading.Thread] = set()
     for module, name in POOLS.items():
-        with contextlib.suppress(Exception):  # Not every platform has both modules.
-            threads.update(list(getattr(importlib.import_module(module), name, ())))
+        with contextlib.suppress(RuntimeError):  # Another thread may be changing the dictionary.
+            threads.update(list(getattr(sys.modules.get(module), name, ())))
     return threads
+
+
+def _child_processes() -> list[Any]:
+    """Returns the children that multiprocessing waits for at exit."""
+    multiprocessing = sys.modules.get("multiprocessing")
+    return [child for child in multiprocessing.active_children() if not child.daemon] if multiprocessing else []
+
+
+def _is_running(child: Any) -> bool:
+    """Unlike is_alive(), this cannot take the exit status away from the thread that waits for the child."""
+    with contextlib.suppress(Exception):  # The application may have closed the child's object.
+        return not sys.modules["multiprocessing.connection"].wait([child.sentinel], 0)
+    return False
 
 
 def _program_threads() -> list[threading.Thread]:
