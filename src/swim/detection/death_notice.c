@@ -67,8 +67,8 @@ void death_notice_on_ping(struct swim *swim, const struct ping_message *ping)
         return;
     if (ping->returned_ms == 0 && death_notice_was_absent(swim, ping->source_node))
         swim->death_notice.accused_at = swim->core->now;
-    else
-        note_own_return(swim, ping->returned_ms);
+    else /* An age below a millisecond is sent as 1, and must not look older than the last reset. */
+        note_own_return(swim, ping->returned_ms > 1 ? ping->returned_ms : 0);
 }
 
 void death_notice_on_dead(struct swim *swim, const struct suspect_message *dead)
