@@ -60,6 +60,14 @@ void local_randomize_sequence(struct swim *swim)
     local->sequence_is_randomized = true;
 }
 
+void local_skip_early_sequences(struct swim *swim)
+{
+    enum { EARLY = 256, SPREAD = 32768 }; /* All of these have the same size on the wire. */
+    struct local_member *local = &swim->local_member;
+    if (local->sequence < EARLY)
+        local->sequence = EARLY + (uint32_t)(swim->core->now / NANOSECONDS_PER_US % SPREAD);
+}
+
 uint32_t local_health(const struct swim *swim)
 {
     return swim->local_member.health;

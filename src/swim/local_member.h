@@ -44,6 +44,10 @@ uint32_t local_next_sequence(struct swim *swim);
  * instead make every ping and ack larger. */
 void local_randomize_sequence(struct swim *swim);
 
+/* Call it on a sign of a previous instance. A peer that was paused may yet answer that one's pings,
+ * and if it was short-lived, it has used the same numbers as this one. */
+void local_skip_early_sequences(struct swim *swim);
+
 uint32_t local_health(const struct swim *swim);
 
 /* Adds `delta` to the health score, clamped to [0, awareness_max_multiplier - 1]. */

@@ -144,3 +144,11 @@ def test_a_leave_that_few_members_remember_takes_several_push_pulls_to_spread():
 
 def test_a_member_that_has_missed_a_return_knows_nothing_of_the_next_leave():
     assert_passes("leave-from-a-backlog", 8)
+
+
+def test_a_return_just_after_a_reset_causes_another():
+    assert_passes("return-within-a-millisecond", 1799081562769649)
+
+
+def test_a_late_ack_for_a_short_lived_instance_is_not_taken_for_an_answer():
+    assert_passes("ack-from-a-backlog", 1799081562769714)

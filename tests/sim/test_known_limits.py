@@ -15,7 +15,7 @@ pytestmark = pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not 
 LIMITS = [
     ("newcomers-cut-off", 1, "gap report", "New members that reach only each other"),
     ("contacted-before-its-join", 1799081562769366, "gap report", "An agent that has not joined can pass for another cluster"),
-    ("usable-for-one-verdict", 1799080270690610, "resets", "One outage can cause several resets"),
+    ("usable-for-one-verdict", 522, "resets", "One outage can cause several resets"),
 ]
 
 

@@ -72,3 +72,15 @@ TEST(leaving_member_does_not_refute)
     assert_int_equal(swim_node_count_sent(node, MESSAGE_ALIVE, 1), 0);
     swim_node_free(node);
 }
+
+TEST(refutation_skips_the_sequence_numbers_of_a_short_lived_instance_without_larger_pings)
+{
+    struct swim_node *node = swim_node_with_peers(10, NULL);
+    assert_in_range(local_next_sequence(node->swim), 1, 255);
+    swim_node_receive_dead(node, 1, 7, 1);
+    uint32_t sequence = local_next_sequence(node->swim);
+    assert_in_range(sequence, 256, UINT16_MAX);
+    swim_node_receive_suspect(node, 1, 8, 3);
+    assert_int_equal(local_next_sequence(node->swim), sequence + 1);
+    swim_node_free(node);
+}
