@@ -646,6 +646,10 @@ TEST(known_limits_still_apply)
         1799080270693416,
         /* "Until it has rejoined, its failures go unnoticed." */
         1799081235712092,
+        /* "So is a failure just before that, which no poll has seen yet." */
+        1799081562780424,
+        /* "An application that never responds holds its turn until the query expires." */
+        1799081562778110,
     };
     size_t tested[PROMISES] = {0};
     for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++)
