@@ -8,6 +8,7 @@ import socket
 import subprocess
 import urllib.request
 from contextlib import ExitStack
+from hashlib import sha256
 
 import pytest
 
@@ -240,6 +241,26 @@ def test_a_worker_and_serf_run_hand_a_job_back_and_forth(cluster, worker, tmp_pa
         wait_jobs(other, ("backup", "running", ["db-2"], 2))
         preferred.cli("maint", "-enable")
         job.wait_runner([other])
+    assert job.overlaps() == []
+
+
+def test_serf_run_holds_its_claim_for_a_runner_that_a_newcomer_cannot_know_of(cluster, worker, tmp_path):
+    job, options = Job(tmp_path, "backup"), "delay=300ms&stop_timeout=15s"
+    first, second, newcomer = sorted((cluster.prepare(OURS, f"db-{number}") for number in range(3)),
+                                     key=lambda agent: sha256(f"backup\n{agent.name}".encode()).digest())
+    first.start()
+    second.start().join(first)
+    with Watches() as watch:
+        watch(first, "-delay=300ms", *job.flags(first))
+        job.wait_runner([first])
+        worker(second, [job], options, stop_seconds=14)
+        job.wait_runner([second])
+        second.kill()
+        second.start().join(first)
+        wait_until(lambda: first.members()[first.name]["tags"]["job:backup"].startswith("running"), "serf run claims the job")
+        newcomer.start().join(first)
+        worker(newcomer, [job], options)
+        job.wait_runner([newcomer])
     assert job.overlaps() == []
 
 

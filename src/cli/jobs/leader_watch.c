@@ -176,19 +176,28 @@ static bool is_tag_lost(const struct watch *watch)
     return self && !member_find_tag(self, span_text(watch->election->tag), &value);
 }
 
+/* A rival that has just arrived does not know of a runner elsewhere that may still be stopping. */
+static bool must_hold_claim(const struct watch *watch)
+{
+    return watch->published.role == JOB_ROLE_RUNNER && loop_now() < watch->election->clear_at;
+}
+
 static struct job_state own_state(const struct watch *watch, bool is_chosen)
 {
     const struct rpc_member *self = own_member(watch);
+    bool holds = must_hold_claim(watch);
     const struct candidacy candidacy = {
         .stop_seconds = watch->claim.stop_seconds,
-        .is_chosen = is_chosen,
+        .is_chosen = is_chosen || holds,
         .is_running = is_leading(watch),
         .is_cut_off = job_lease_is_cut_off(&watch->lease, loop_now()),
         .is_failing = watch->duty->health.is_failing || watch->duty->is_stuck,
         .is_drained = self && member_health_of(self).state == HEALTH_MAINTENANCE,
         .short_claims = watch->short_claims,
     };
-    return election_own_state(watch->election, &candidacy, loop_now());
+    struct job_state state = election_own_state(watch->election, &candidacy, loop_now());
+    state.is_waiting |= holds && !is_chosen && !is_leading(watch) && !watch->short_claims;
+    return state;
 }
 
 /* Returns false if the connection is lost. A member that cannot publish its state is no candidate:
@@ -224,7 +233,7 @@ static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
 }
 
 /* Tells the others that the job has stopped, and stays until one of them has seen it. A claim that
- * just vanished would make them wait for the stop timeout. */
+ * just vanished would make them wait for the stop timeout, which is right if it is being held. */
 static void hand_over(struct watch *watch)
 {
     if (!lease_client_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, IGNORED_ERROR))
@@ -232,6 +241,7 @@ static void hand_over(struct watch *watch)
     uint64_t deadline = loop_now() + HANDOVER_MAX_NS;
     bool may_have_rivals = watch->election->rivals > 0 || !watch->election->has_history;
     bool waiting = watch->published.role == JOB_ROLE_RUNNER && may_have_rivals &&
+                   !must_hold_claim(watch) &&
                    send_tag(watch, (struct job_state){.role = JOB_ROLE_STOPPED}, IGNORED_ERROR);
     while (waiting && loop_now() < deadline) {
         poll(NULL, 0, loop_milliseconds_until(loop_now() + HANDOVER_POLL_NS));
