@@ -20,7 +20,8 @@ static const struct {
     bool may_be_incumbent;
 } phases[] = {
     [JOB_PHASE_ABSENT]      = {"absent",      SHOWS_NOTHING},
-    [JOB_PHASE_ORPHANED]    = {"orphaned",    SHOWS_NOTHING | SHOWS_CLAIM, .may_be_incumbent = true},
+    [JOB_PHASE_ORPHANED]    = {"orphaned",    SHOWS_NOTHING | SHOWS_STOPPED | SHOWS_CLAIM,
+                               .may_be_incumbent = true},
     [JOB_PHASE_STANDBY]     = {"standby",     SHOWS_CANDIDATE},
     [JOB_PHASE_ABSTAINING]  = {"abstaining",  SHOWS_STOPPED},
     [JOB_PHASE_CLAIMING]    = {"claiming",    SHOWS_CLAIM, .may_be_incumbent = true},
@@ -71,6 +72,8 @@ static void check_tag(const struct local_job *job)
     if (job->tag_result != JOB_TAG_SET)
         return;
     assert(phases[job->phase].roles & 1U << job->published.role);
+    if (job->phase == JOB_PHASE_ORPHANED && job->published.role == JOB_ROLE_STOPPED)
+        assert(job->jobs->stepped_at >= job->orphan_until);
     assert(!job->published.is_incumbent ||
            (phases[job->phase].may_be_incumbent && job->terms->is_sticky));
     assert(!job->published.is_waiting || !job->run.runner || job->phase == JOB_PHASE_STOPPING);

@@ -64,20 +64,23 @@ static bool has_seen_claim(const struct local_job *job)
 }
 
 /* An agent cannot tell whether it has had a previous instance, but its cluster can. One that has
- * left has stopped its runners first. If none has crashed and another member has claimed the job,
- * waiting for that claim is enough. Otherwise, each rollout that replaces all members within the
- * stop timeout would leave the job without a runner.
- *
- * The first peer may have just started too, and know nothing of a previous instance. So the rest of
- * the cluster gets the job's delay to report one. */
-static void rule_out_earlier_orphan(struct local_job *job, uint64_t now)
+ * left has stopped its runners first. The first peer may have just started too, and know nothing of
+ * it. So the rest of the cluster gets the job's delay to report a crash. */
+static bool is_known_not_to_have_crashed(const struct local_job *job, uint64_t now)
 {
     const struct local_jobs *jobs = job->jobs;
-    if (job->has_no_earlier_orphan || job->published.role != JOB_ROLE_NONE ||
-        jobs->joined_at == 0 || now < jobs->joined_at + job->terms->delay ||
-        serf_previous_instance_has_crashed(jobs->serf))
-        return;
-    job->has_no_earlier_orphan = has_seen_claim(job);
+    return jobs->joined_at != 0 && now >= jobs->joined_at + job->terms->delay &&
+           !serf_previous_instance_has_crashed(jobs->serf);
+}
+
+/* There may still be an orphan on another member, but waiting for another member's claim covers
+ * that. Otherwise, each rollout that replaces all members within the stop timeout would leave the
+ * job without a runner. Two members that claim in advance must not excuse each other. */
+static void rule_out_earlier_orphan(struct local_job *job, uint64_t now)
+{
+    if (!job->has_no_earlier_orphan && job->published.role != JOB_ROLE_RUNNER &&
+        is_known_not_to_have_crashed(job, now))
+        job->has_no_earlier_orphan = has_seen_claim(job);
 }
 
 /* The wait counts from the join, because the peers may have restarted in the meantime too. */
@@ -177,6 +180,13 @@ static bool has_just_released(const struct local_job *job, uint64_t now)
     return job->released_at != 0 && now < job->released_at + HANDOVER_MAX_NS;
 }
 
+/* Without any tag, a job that waits in a new cluster would be in no status and no metric. */
+static bool shows_that_it_waits(const struct local_job *job, uint64_t now)
+{
+    return is_next_after_orphan(job, now) && now >= job->orphan_until &&
+           is_known_not_to_have_crashed(job, now);
+}
+
 static struct job_state wanted_state(const struct local_job *job, bool short_claims, uint64_t now)
 {
     bool holds = claims_for_stopping_runner(job, now);
@@ -195,6 +205,8 @@ static struct job_state wanted_state(const struct local_job *job, bool short_cla
         state.is_waiting |= !job->election.chosen && !self.is_running && !short_claims;
         return state;
     }
+    if (shows_that_it_waits(job, now))
+        return (struct job_state){.role = JOB_ROLE_STOPPED};
     if (job_may_have_orphan(job, now))
         return (struct job_state){.role = JOB_ROLE_NONE};
     if (job_is_standing(job, now))

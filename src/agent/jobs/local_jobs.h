@@ -4,8 +4,8 @@
  * The difference is that the agent can neither kill its runner nor outlive it. The only proof that
  * a runner has stopped is that it closes its connection. Without that proof, the runner is an
  * *orphan*, which may need its whole stop timeout. A client becomes one if the agent disconnects it,
- * stalls or restarts. While there may be an orphan, the member shows a claim or no tag at all,
- * because any other value would tell its peers that the job has stopped.
+ * stalls or restarts. While it may have an orphan of its own, the member shows a claim or no tag at
+ * all, because any other value would tell its peers that the job has stopped.
  *
  * This module does no I/O and reads no clock, so the agent and the simulation drive the same code.
  * It only reads the core. Times are nanoseconds, and never 0. */

@@ -106,6 +106,19 @@ TEST(a_member_that_has_to_wait_holds_up_none_whose_wait_ends_sooner)
     world_end();
 }
 
+TEST(a_new_member_does_not_hold_up_one_that_waits_after_a_crash)
+{
+    start(1, 2, "stop_timeout=30s", 0);
+    struct pod *crashed = &world.pods[0];
+    pod_stop_workers(&world.pods[1], FOREVER);
+    runner_after(SECONDS(10));
+    pod_kill_agent(crashed, 0);
+    world_run(SECONDS(20));
+    pod_add();
+    runner_after(SECONDS(15));
+    world_end();
+}
+
 /* --- no second runner --- */
 
 /* Only the first three pods are candidates. The others keep the gossip busy. */
@@ -186,6 +199,21 @@ TEST(a_job_that_has_no_runner_for_long_says_so_once_and_an_ordinary_failover_doe
     runner_after(SECONDS(15));
     assert_int_equal(pod->warnings, 2);
     assert_int_equal(local_jobs_warnings(pod->jobs).count, 0);
+    world_end();
+}
+
+TEST(a_job_that_waits_in_a_new_cluster_shows_in_the_tags)
+{
+    world_start(
+        (struct world_options){.seed = 1, .pods = 0, .jobs = 0, .query = "stop_timeout=30s"});
+    world.options.jobs = 1;
+    pod_stop_workers(pod_add(), SECONDS(3));
+    pod_stop_workers(pod_add(), SECONDS(3));
+    world_run(SECONDS(5));
+    for (size_t i = 0; i < 2; i++)
+        assert_string_equal(text_map_find(&world.pods[i].tags, span_text("job:shard-0")),
+                            "stopped");
+    runner_after(SECONDS(30));
     world_end();
 }
 
