@@ -64,7 +64,7 @@ void local_skip_early_sequences(struct swim *swim)
 {
     enum { EARLY = 256, SPREAD = 32768 }; /* All of these have the same size on the wire. */
     struct local_member *local = &swim->local_member;
-    if (local->sequence < EARLY)
+    if (local->sequence < EARLY && swim_rule_enabled(swim, SWIM_RULE_DEPARTURE_CHECK))
         local->sequence = EARLY + (uint32_t)(swim->core->now / NANOSECONDS_PER_US % SPREAD);
 }
 
