@@ -90,6 +90,31 @@ TEST(held_deploy_loses_to_a_later_one_and_the_other_events_still_arrive)
     network_free(network);
 }
 
+/* Gossip cannot move the held events until the oldest has left the window. It then moves the other
+ * to a time that a peer's event has already, and the first state moves it again. */
+TEST(event_of_a_peer_is_not_taken_for_a_held_one)
+{
+    static const uint64_t heard_times[] = {3, 9, 2};
+    struct serf_config config = recording();
+    config.event_buffer = 8;
+    struct network *network = cluster(OLD, &config);
+    send_many(network, &network->hosts[0], "earlier", 50);
+    struct host *sender = start(network, OLD, &config);
+    partition(network, OLD);
+    host_retry_join(network, sender, "10.0.0.1", 0);
+    send_event(network, sender, "oldest");
+    network_run(network, SECONDS(31));
+    send_event(network, sender, "mine");
+    for (size_t i = 0; i < sizeof heard_times / sizeof *heard_times; i++)
+        host_hears(
+            network, sender,
+            &(struct user_event_message){.ltime = heard_times[i], .name = span_text("theirs")});
+    heal(network);
+    assert_int_equal(runs(&network->hosts[0], "mine"), 1);
+    assert_int_equal(runs(&network->hosts[0], "theirs"), 0);
+    network_free(network);
+}
+
 static bool sender_is_done(struct network *network)
 {
     return network->hosts[SENDER].done_command != 0;

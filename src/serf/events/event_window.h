@@ -38,7 +38,8 @@ struct window_entry {
     /* The rest is valid only with a body. */
     uint32_t checksum; /* event_mark of the body */
     uint32_t name_size;
-    bool is_twin; /* another entry with this time had the same body before */
+    bool is_twin;   /* another entry with this time had the same body before */
+    bool is_unsent; /* it is local, and has been held back (unsent_events.h) */
 };
 
 struct event_window {

@@ -14,6 +14,12 @@ struct unsent_event {
  * ones therefore wait for a push/pull, or a deploy from long ago could win. */
 static const int64_t gossip_move_age_max = 30 * (int64_t)NANOSECONDS_PER_S;
 
+static void mark_unsent(struct window_entry *entry)
+{
+    if (entry)
+        entry->is_unsent = true;
+}
+
 bool unsent_events_add(struct serf *serf, uint64_t ltime)
 {
     struct unsent_events *unsent = &serf->unsent;
@@ -23,6 +29,7 @@ bool unsent_events_add(struct serf *serf, uint64_t ltime)
         clock_wait_end(serf);
         return false;
     }
+    mark_unsent(event_window_first(&serf->window, ltime)); /* no other event has that time yet */
     unsent->had_peer |= has_peer;
     if (unsent->count == 0)
         unsent->first = ltime;
@@ -97,13 +104,14 @@ static uint64_t first_time(const struct serf *serf)
     return serf->unsent.first > serf->window.floor ? serf->unsent.first : serf->window.floor;
 }
 
-/* Returns the entry of the event that has this time, or NULL. Moves leave entries without a body. */
+/* Returns the entry of the event that has this time, or NULL. Moves leave entries without a body, and
+ * can lead to a time that a peer's event has too. */
 static struct window_entry *entry_at(const struct serf *serf, uint64_t ltime)
 {
     struct window_entry *entry = event_window_first(&serf->window, ltime);
-    while (entry && !entry->body)
+    while (entry && !(entry->body && entry->is_unsent))
         entry = event_window_next(entry);
-    return entry && entry->sent_at != EVENT_UNDATED ? entry : NULL;
+    return entry;
 }
 
 /* Takes the events out of the window, gives them the times from `clock` on, and returns their number.
@@ -151,8 +159,10 @@ static bool move(struct serf *serf, uint64_t clock, bool broadcasts)
         struct user_event *event = &events[i].event;
         event->id = event_window_identify(&serf->window, event->id, event->nonce);
         enum window_result result = event_history_add(serf, event);
-        if (result == WINDOW_NEW || result == WINDOW_RELEARNED)
+        if (result == WINDOW_NEW || result == WINDOW_RELEARNED) {
+            mark_unsent(event_window_find(&serf->window, event->id));
             event_finish(serf, event->id, true);
+        }
         if (broadcasts)
             event_history_rebroadcast(serf, event);
         intern_release(serf->core.pool, events[i].body);
