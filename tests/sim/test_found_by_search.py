@@ -152,3 +152,7 @@ def test_a_return_just_after_a_reset_causes_another():
 
 def test_a_late_ack_for_a_short_lived_instance_is_not_taken_for_an_answer():
     assert_passes("ack-from-a-backlog", 1799081562769714)
+
+
+def test_a_held_event_that_keeps_its_time_stays_unfinished():
+    assert_passes("held-event-keeps-its-time", 1799082792600286)

@@ -8,6 +8,7 @@
 struct unsent_event {
     struct user_event event;
     struct atom *body; /* keeps the spans valid; reference held */
+    bool stays;        /* at its time, so that its handlers may still be running under that id */
 };
 
 /* Gossip shows a clock, but not which of the cluster's events are newer than the unsent ones. Older
@@ -129,12 +130,14 @@ static uint32_t withdraw(struct serf *serf, uint64_t clock, struct unsent_event 
         if (ltime < clock + count && is_superseded(unsent, entry->topic))
             receipt_polling_moved(serf, event.id, 0);
         else
-            events[count++] = (struct unsent_event){event, intern_retain(entry->body)};
+            events[count++] =
+                (struct unsent_event){.event = event, .body = intern_retain(entry->body)};
         event_history_withdraw(serf, entry);
     }
     /* From the last one, so that an identical event is not taken for one that has moved already. */
     for (uint32_t i = count; i-- > 0;) {
         receipt_polling_moved(serf, events[i].event.id, clock + i);
+        events[i].stays = events[i].event.id.ltime == clock + i;
         events[i].event.id.ltime = clock + i;
     }
     return count;
@@ -161,7 +164,8 @@ static bool move(struct serf *serf, uint64_t clock, bool broadcasts)
         enum window_result result = event_history_add(serf, event);
         if (result == WINDOW_NEW || result == WINDOW_RELEARNED) {
             mark_unsent(event_window_find(&serf->window, event->id));
-            event_finish(serf, event->id, true);
+            if (!events[i].stays)
+                event_finish(serf, event->id, true);
         }
         if (broadcasts)
             event_history_rebroadcast(serf, event);
