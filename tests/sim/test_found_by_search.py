@@ -156,3 +156,7 @@ def test_a_late_ack_for_a_short_lived_instance_is_not_taken_for_an_answer():
 
 def test_a_held_event_that_keeps_its_time_stays_unfinished():
     assert_passes("held-event-keeps-its-time", 1799082792600286)
+
+
+def test_gossip_does_not_end_the_wait_of_a_member_that_is_still_alone():
+    assert_passes("gossip-before-any-member", 1799082792600498)

@@ -37,6 +37,14 @@ void clock_wait_end(struct serf *serf)
     serf->clock_wait.is_over = true;
 }
 
+/* Gossip for a previous instance can arrive long before any member is known. Ending the wait would let
+ * the first peer see the held events, which could then not move to its clock. */
+void clock_wait_note_event(struct serf *serf)
+{
+    if (core_other_live_count(&serf->core) > 0)
+        clock_wait_end(serf);
+}
+
 /* A clock without events may come from a snapshot, and be days behind. A HashiCorp Serf agent sends no
  * summary that could tell. */
 void clock_wait_note_state(struct serf *serf, const struct serf_push_pull *state,

@@ -33,6 +33,9 @@ bool clock_wait_is_pending(const struct serf *serf);
 /* Ends the wait, because some member has sent an event. */
 void clock_wait_end(struct serf *serf);
 
+/* Ends the wait because of a broadcast event, unless this member is still alone. */
+void clock_wait_note_event(struct serf *serf);
+
 /* Ends the wait if the sender of a state has events. `summary` is zero if the state has none. */
 void clock_wait_note_state(struct serf *serf, const struct serf_push_pull *state,
                            const struct event_summary *summary);

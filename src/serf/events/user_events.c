@@ -98,13 +98,13 @@ bool user_event_receive(struct serf *serf, const struct user_event_message *mess
     if (!lamport_time_is_plausible(serf, "a user event", message->ltime))
         return false;
     if (serf->unsent.count == 0) {
-        clock_wait_end(serf);
+        clock_wait_note_event(serf);
         return accept_message(serf, message, clock);
     }
     const struct user_event event = event_from_message(message, serf->core.now);
     unsent_events_make_way(serf, message->ltime + 1, &event);
     bool is_new = accept_message(serf, message, clock);
-    clock_wait_end(serf);
+    clock_wait_note_event(serf);
     unsent_events_review(serf);
     return is_new;
 }
