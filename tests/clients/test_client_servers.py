@@ -51,17 +51,18 @@ class Server:
     def __init__(self, directory, agent):
         self.directory, self.agent, self.port, self.process = directory, agent, next_port(), None
 
-    def start(self, *command, first_line=""):
-        (self.directory / "app.py").write_text(first_line + APPLICATION, "utf-8")
+    def start(self, *command, first_line="", last_lines=""):
+        (self.directory / "app.py").write_text(first_line + APPLICATION + last_lines, "utf-8")
         with open(self.directory / "server.log", "wb") as log:
             self.process = subprocess.Popen(command, cwd=self.directory, env=client_environment(self.agent), stdout=log,
                                             stderr=log, stdin=subprocess.DEVNULL, start_new_session=True)
 
-    def uwsgi(self, options):
+    def uwsgi(self, options, last_lines=""):
         program = shutil.which("uwsgi_python3")
         if not program:
             pytest.skip("uWSGI is not installed: apt-get install uwsgi-plugin-python3")
-        self.start(program, "--http-socket", f"127.0.0.1:{self.port}", "--need-app", "--module", "app", *options.split())
+        self.start(program, "--http-socket", f"127.0.0.1:{self.port}", "--need-app", "--module", "app", *options.split(),
+                   last_lines=last_lines)
 
     def gunicorn(self, library, *options, first_line=""):
         require(library)
@@ -117,6 +118,25 @@ def test_uwsgi_works_without_a_complaint_if_it_has_threads_and_no_bare_fork(apps
     server.wait_job()
     server.assert_caches_and_invalidates(apps.start("python", agent))
     assert server.complaints() == []
+
+
+def test_a_uwsgi_worker_works_even_if_a_thread_was_using_the_client_at_the_fork(apps, agent, server):
+    """uWSGI runs only the hooks that follow a fork. The client calls a cache's mapping under its lock."""
+    server.uwsgi("--master --processes 2 --enable-threads --py-call-uwsgi-fork-hooks", textwrap.dedent("""
+        import threading, time
+
+        class Slow(dict):
+            def clear(self):
+                if threading.current_thread().name == "holder":
+                    entered.set()
+                    time.sleep(2)
+
+        entered = threading.Event()
+        threading.Thread(name="holder", target=cluster.cache("slow", Slow()).clear).start()
+        entered.wait()
+    """))
+    server.assert_caches_and_invalidates(apps.start("python", agent))
+    assert "Exception" not in server.log()
 
 
 @pytest.mark.parametrize("options, missing", [

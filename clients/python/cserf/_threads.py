@@ -32,7 +32,17 @@ log = _SafeLog(logging.getLogger("cserf"), {})
 # lock so that a fork can take it: a child then never finds a half-updated cache, or a lock that
 # belongs to a thread that it does not have.
 lock = threading.RLock()
-os.register_at_fork(before=lock.acquire, after_in_parent=lock.release, after_in_child=lock.release)
+
+
+def _release_lock_in_child() -> None:
+    """uWSGI runs no hook before its fork, so the lock may belong to a thread that the child does not have."""
+    try:
+        lock.release()
+    except RuntimeError:
+        lock._at_fork_reinit()  # type: ignore[attr-defined]  # The standard library does the same with its own locks.
+
+
+os.register_at_fork(before=lock.acquire, after_in_parent=lock.release, after_in_child=_release_lock_in_child)
 
 
 def spawn(name: str, target: Callable[..., None], *args: object) -> threading.Thread:
