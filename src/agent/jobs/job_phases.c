@@ -19,18 +19,17 @@ static const struct {
     unsigned roles; /* that its tag may show */
     bool may_be_incumbent;
 } phases[] = {
-    [JOB_PHASE_ABSENT]      = {"absent",      SHOWS_NOTHING},
-    [JOB_PHASE_ORPHANED]    = {"orphaned",    SHOWS_NOTHING | SHOWS_STOPPED | SHOWS_CLAIM,
-                               .may_be_incumbent = true},
-    [JOB_PHASE_STANDBY]     = {"standby",     SHOWS_CANDIDATE},
-    [JOB_PHASE_ABSTAINING]  = {"abstaining",  SHOWS_STOPPED},
-    [JOB_PHASE_CLAIMING]    = {"claiming",    SHOWS_CLAIM, .may_be_incumbent = true},
-    [JOB_PHASE_RUNNING]     = {"running",     SHOWS_CLAIM, .may_be_incumbent = true},
-    [JOB_PHASE_YIELDING]    = {"yielding",    SHOWS_CLAIM, .may_be_incumbent = true},
-    [JOB_PHASE_STOPPING]    = {"stopping",    SHOWS_CLAIM, .may_be_incumbent = true},
-    [JOB_PHASE_BACKING_OFF] = {"backing off", SHOWS_CLAIM, .may_be_incumbent = true},
-    [JOB_PHASE_HOLDING]     = {"holding",     SHOWS_CLAIM},
-    [JOB_PHASE_RELEASED]    = {"released",    SHOWS_STOPPED},
+    [JOB_PHASE_ABSENT]      = {"absent",      SHOWS_NOTHING, false},
+    [JOB_PHASE_ORPHANED]    = {"orphaned",    SHOWS_NOTHING | SHOWS_STOPPED | SHOWS_CLAIM, true},
+    [JOB_PHASE_STANDBY]     = {"standby",     SHOWS_CANDIDATE, false},
+    [JOB_PHASE_ABSTAINING]  = {"abstaining",  SHOWS_STOPPED, false},
+    [JOB_PHASE_CLAIMING]    = {"claiming",    SHOWS_CLAIM, true},
+    [JOB_PHASE_RUNNING]     = {"running",     SHOWS_CLAIM, true},
+    [JOB_PHASE_YIELDING]    = {"yielding",    SHOWS_CLAIM, true},
+    [JOB_PHASE_STOPPING]    = {"stopping",    SHOWS_CLAIM, true},
+    [JOB_PHASE_BACKING_OFF] = {"backing off", SHOWS_CLAIM, true},
+    [JOB_PHASE_HOLDING]     = {"holding",     SHOWS_CLAIM, false},
+    [JOB_PHASE_RELEASED]    = {"released",    SHOWS_STOPPED, false},
 };
 /* clang-format on */
 
