@@ -1,4 +1,4 @@
-"""tools/run-searches, with a program in place of the job search that fails for the seeds that a test names."""
+"""tools/run-searches, with a fake job search that fails for the seeds that a test names."""
 
 import subprocess
 import sys
