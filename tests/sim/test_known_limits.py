@@ -15,11 +15,12 @@ pytestmark = pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not 
 LIMITS = [
     ("newcomers-cut-off", 1, "gap report", "New members that reach only each other"),
     ("contacted-before-its-join", 1799081562769366, "gap report", "An agent that has not joined can pass for another cluster"),
-    ("usable-for-one-verdict", 522, "resets", "One outage can cause several resets"),
+    ("usable-for-one-verdict", 522, "resets", "The reset can also go to the other side"),
+    ("usable-for-one-verdict", 60, "resets", "The reset can also go to the other side"),
 ]
 
 
-@pytest.mark.parametrize("name, seed, invariant, exception", LIMITS, ids=[limit[0] for limit in LIMITS])
+@pytest.mark.parametrize("name, seed, invariant, exception", LIMITS, ids=[f"{limit[0]}-{limit[1]}" for limit in LIMITS])
 def test_the_scenario_fails_as_the_manual_says(name, seed, invariant, exception):
     assert exception in (Path(__file__).parents[2] / "docs/guarantees.md").read_text("utf-8")
     scenario = Path(__file__).with_name("scenarios") / f"{name}.scenario"
