@@ -94,6 +94,20 @@ TEST_F(an_isolated_seed_node_trusts_its_list_once_dns_lists_only_itself, begin, 
                      MEMBER_LIST_USABLE); /* a retry interval and two checks */
 }
 
+TEST_F(an_isolated_pod_stays_isolated_although_its_service_often_leads_to_itself, begin, end)
+{
+    struct host *host = network_start(network, 0, "a", NULL);
+    struct host *unreachable = network_start(network, 1, "b", NULL);
+    network->links[0][1].connects_lost = true;
+    network->service_target = host;
+    search(host, "serf", NULL);
+    network_run(network, 100 * NANOSECONDS_PER_MS);
+    network->service_target = unreachable;
+    assert_int_equal(state_after(host, 100), MEMBER_LIST_ISOLATED);
+    network->service_target = NULL; /* either of the two, at random */
+    assert_int_equal(state_after(host, 3600), MEMBER_LIST_ISOLATED);
+}
+
 TEST_F(a_seed_node_that_hangs_or_does_not_resolve_counts_as_down, begin, end)
 {
     struct host *beside_hung = network_start(network, 0, "a", NULL);

@@ -27,6 +27,9 @@ static const uint64_t alone_log_interval = 3600 * NANOSECONDS_PER_S;
 /* Short enough for CHECKS_MIN checks to fit into five seconds. */
 static const uint64_t check_delay = 1200 * NANOSECONDS_PER_MS;
 
+/* Short enough for LATE_SELF_ONLY_ATTEMPTS to fit into three seconds. */
+static const uint64_t confirmation_delay = 120 * NANOSECONDS_PER_MS;
+
 /* While watching, the whole cluster checks about once per watch_interval, and each member on
  * average no more often than once per watch_delay_min. */
 static const uint64_t watch_interval = 10 * NANOSECONDS_PER_S;
@@ -425,7 +428,7 @@ static void attempt_ended(struct serf *serf, const struct join *join)
     list_trust_attempt_ended(serf, join);
     /* The other addresses have just disappeared. Confirming that must not take minutes of backoff. */
     if (only_self && serf->list_trust.seeds_are_down)
-        schedule(serf, half_jittered(serf, check_delay));
+        schedule(serf, half_jittered(serf, confirmation_delay));
     if (join->peers > 0 || join->reached == 0)
         state->quiet_until = 0;
     if (join->reached > 0) {

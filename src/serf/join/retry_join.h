@@ -31,10 +31,11 @@
 #include "timer_heap.h"
 
 enum {
-    ATTEMPTS_AT_ONCE_MAX = 8, /* overlapping attempts and checks */
-    LOOKUPS_AT_ONCE_MAX = 2,  /* per name; the second covers the loss of the first */
-    SELF_ONLY_ATTEMPTS = 3,   /* behind a load balancer, reaching oneself once may be chance */
-    ATTEMPT_PEERS = 3,        /* answers that end one attempt */
+    ATTEMPTS_AT_ONCE_MAX = 8,     /* overlapping attempts and checks */
+    LOOKUPS_AT_ONCE_MAX = 2,      /* per name; the second covers the loss of the first */
+    SELF_ONLY_ATTEMPTS = 3,       /* behind a load balancer, reaching oneself once may be chance */
+    LATE_SELF_ONLY_ATTEMPTS = 20, /* the same for an isolated member (list_trust.c) */
+    ATTEMPT_PEERS = 3,            /* answers that end one attempt */
     CHECKS_MIN = 4,
     CHECKS_MAX = 24,    /* a few minutes' worth, if they keep failing or reaching this member */
     CHECK_CONTACTS = 3, /* addresses that one check tries until one answers */
