@@ -78,7 +78,7 @@ static bool has_peers(const struct serf *serf)
  * they were sent now, they might reach only other newcomers. */
 static bool keep_holding(struct serf *serf, struct command *command)
 {
-    if (!unsent_events_await_clock(serf))
+    if (!unsent_events_await_clock(serf) || !clock_wait_may_end_soon(serf))
         return false;
     if (command->holds_until == 0)
         command->holds_until = serf->core.now + stage_timeout(serf, UINT64_MAX, LEAVE_PARTS_EVENTS);

@@ -197,3 +197,60 @@ TEST(very_first_event_waits_only_until_there_is_no_one_left_to_ask)
     assert_true(delay_after_join(cluster(OLD, NULL), "headless") < 3 * moment);
     assert_true(delay_after_join(cluster(OLD, NULL), "serf") < SECONDS(5));
 }
+
+/* Neither kind of address can be a load balancer with older members behind it. */
+TEST(very_first_event_does_not_wait_for_a_loopback_address_or_a_name_that_does_not_resolve)
+{
+    struct network *network = cluster(OLD, NULL);
+    assert_true(endpoint_from_text(&network->service, "127.0.0.1", network->service.port));
+    assert_true(delay_after_join(network, "127.0.0.1") < 3 * moment);
+
+    network = cluster(OLD, NULL);
+    const struct span seeds[] = {span_text("10.0.0.1"), span_text("nobody.example")};
+    struct host *sender = start(network, OLD, NULL);
+    serf_retry_join(sender->serf, network->now, seeds, 2,
+                    &(struct retry_join){.interval = SECONDS(30)});
+    host_drain(network, sender);
+    network_run(network, moment);
+    send_event(network, sender, "hello");
+    network_run(network, 3 * moment);
+    assert_all_ran(network, "hello", 1);
+    network_free(network);
+}
+
+TEST(lone_member_whose_join_has_failed_shuts_down_at_once)
+{
+    static const char *const seeds[] = {"10.0.0.9", "nobody.example", "10.0.0.1"};
+    for (int leaves = 0; leaves < 2; leaves++) {
+        for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++) {
+            struct network *network = cluster(1, NULL);
+            struct host *sender = &network->hosts[0];
+            host_retry_join(network, sender, seeds[i], 0);
+            network_run(network, moment);
+            send_event(network, sender, "hello");
+            uint32_t command =
+                (leaves ? serf_leave : serf_flush_events)(sender->serf, network->now);
+            host_drain(network, sender);
+            network_run(network, moment);
+            assert_int_equal(sender->done_command, command);
+            network_free(network);
+        }
+    }
+}
+
+TEST(leave_waits_for_held_events_if_a_load_balancer_has_only_just_led_a_pod_to_itself)
+{
+    struct network *network = old_cluster(3);
+    struct host *sender = start(network, OLD, NULL);
+    const struct span seed = span_text("serf");
+    network->service_target = sender;
+    serf_retry_join(sender->serf, network->now, &seed, 1,
+                    &(struct retry_join){.interval = SECONDS(30), .may_be_balanced = true});
+    host_drain(network, sender);
+    network_run(network, moment);
+    send_as(network, sender, "deploy", "v2", true);
+    host_leave(network, sender);
+    route_to_the_cluster_soon(network);
+    assert_all_ran(network, "deploy v2", 1);
+    network_free(network);
+}

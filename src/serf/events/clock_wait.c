@@ -32,6 +32,16 @@ bool clock_wait_is_pending(const struct serf *serf)
     return serf->clock_wait.deadline == 0 || serf->core.now < serf->clock_wait.deadline;
 }
 
+bool clock_wait_may_end_soon(const struct serf *serf)
+{
+    const struct retry_join_state *discovery = &serf->retry_join;
+    if (core_other_live_count(&serf->core) > 0)
+        return true;
+    if (discovery->failures > 0 || serf->core.now - discovery->started > chance_period)
+        return false;
+    return !discovery->reached_any || discovery->may_be_balanced;
+}
+
 void clock_wait_end(struct serf *serf)
 {
     serf->clock_wait.is_over = true;
@@ -71,13 +81,29 @@ void clock_wait_start_asking(struct serf *serf)
         timer_set(&serf->core.timers, &serf->clock_wait.timer, serf->core.now);
 }
 
+/* Returns whether another check of the same addresses could reach other members. Any address that
+ * answers may be a load balancer, except for loopback outside a pod. In a pod, a name that does not
+ * resolve may also just be late. */
+static bool may_hide_members(const struct serf *serf, const struct join *join)
+{
+    if (join->skipped == 0 && join->reached == 0)
+        return true;
+    if (serf->retry_join.may_be_balanced)
+        return join->reached > 0 || join->contacts_started < join->contact_count ||
+               join_has_unresolved(join);
+    for (uint32_t i = 0; i < join->contact_count; i++) {
+        const struct contact *contact = &join->contacts[i];
+        if (contact->state != CONTACT_FAILED && !endpoint_is_loopback(&contact->endpoint))
+            return true;
+    }
+    return join->new_members > 0;
+}
+
 static void check_done(struct serf *serf, const struct join *join)
 {
     struct clock_wait *wait = &serf->clock_wait;
     wait->is_checking = false;
-    wait->seeds_are_known = join->skipped > 0 && join->reached == 0 && !join->timed_out &&
-                            join->contacts_started == join->contact_count &&
-                            !join_has_unresolved(join);
+    wait->seeds_are_known = !join->timed_out && !may_hide_members(serf, join);
     wait->quiet_checks = join->new_members > 0 || join->timed_out ? 0 : wait->quiet_checks + 1;
 }
 

@@ -23,12 +23,16 @@ struct clock_wait {
     struct timer timer;    /* starts the next round of questions */
     uint32_t next_slot;    /* the members before this slot of the table have been asked */
     bool is_checking;      /* a check of the seed nodes is running */
-    bool seeds_are_known;  /* the last one found only addresses of members */
+    bool seeds_are_known;  /* the last one left no member to be found */
     uint32_t quiet_checks; /* consecutive ones that have ended without news */
 };
 
 /* Returns whether the cluster may have an event clock that this member has not seen yet. */
 bool clock_wait_is_pending(const struct serf *serf);
+
+/* Returns whether the wait is worth delaying a shutdown for: this member has a peer, or it has only
+ * just started to join and may yet succeed. */
+bool clock_wait_may_end_soon(const struct serf *serf);
 
 /* Ends the wait, because some member has sent an event. */
 void clock_wait_end(struct serf *serf);
