@@ -54,8 +54,6 @@ void members_handle_leave(struct serf *serf, uint32_t member, struct atom *ident
         status = STATUS_LEAVING;
     switch (status) {
     case STATUS_LEAVING:
-        if (record->state != NODE_LEFT) /* only its own announcement has its last incarnation */
-            last_tags_note_lost_contact(member_at(&serf->core.table, member));
         serf->metrics.left++;
         member_set_status(&serf->core.table, member, STATUS_LEFT);
         member_at(&serf->core.table, member)->no_intent = without_intent;

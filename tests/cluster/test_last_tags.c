@@ -91,3 +91,15 @@ TEST(the_member_that_forces_a_leave_relies_on_the_tags_even_before_the_failure_i
         network_free(network);
     }
 }
+
+TEST(all_members_rely_on_the_tags_of_a_member_that_is_killed_while_it_is_leaving)
+{
+    struct network *network = cluster(MEMBERS, NULL);
+    host_leave(network, &network->hosts[LEAVER]);
+    network_run(network, 50 * NANOSECONDS_PER_MS);
+    network_kill(network, &network->hosts[LEAVER]);
+    network_run(network, SECONDS(120));
+    for (uint32_t i = WITNESS; i < MEMBERS; i++)
+        assert_false(misses_tags(network, i));
+    network_free(network);
+}
