@@ -190,6 +190,89 @@ def test_a_cancellation_that_leaks_from_an_async_job_is_a_failure():
     assert "Job 'consumer' has failed" in log
 
 
+def log_of_a_job_that_is_stopped_in(statement):
+    return run_script("python", None, """
+        import asyncio, threading, cserf
+
+        def report():
+            began.set()
+            may_end.wait()
+
+        async def waiting_for_the_thread():
+            call = asyncio.get_running_loop().run_in_executor(None, report)
+            try:
+                await asyncio.shield(call)
+            finally:
+                may_end.set()
+                await call
+
+        async def run():
+            STATEMENT
+
+        async def main():
+            async with cserf.connect(standalone=True) as cluster:
+                cluster.job("report", run)
+                await asyncio.to_thread(began.wait)
+            may_end.set()
+
+        began, may_end = threading.Event(), threading.Event()
+        asyncio.run(main())
+    """.replace("STATEMENT", statement))[1]
+
+
+@pytest.mark.parametrize("call", ["asyncio.to_thread(report)", "asyncio.get_running_loop().run_in_executor(None, report)",
+                                  "asyncio.gather(asyncio.sleep(60), asyncio.to_thread(report))"])
+def test_an_async_job_that_leaves_a_thread_running_is_warned_of_the_overlap(call):
+    log = log_of_a_job_that_is_stopped_in(f"await {call}")
+    assert ["can overlap with the next runner" in line for line in log.splitlines()] == [True]
+
+
+def test_an_async_job_that_waits_for_its_thread_gets_no_warning():
+    assert log_of_a_job_that_is_stopped_in("await waiting_for_the_thread()") == ""
+
+
+def test_a_close_that_keeps_an_async_job_from_stopping_recommends_aclose():
+    _, log = run_script("python", None, """
+        import asyncio, cserf
+
+        async def main():
+            async def consume():
+                started.set()
+                await asyncio.Future()
+
+            started = asyncio.Event()
+            with cserf.connect(standalone=True) as cluster:
+                cluster.job("consumer", consume, stop_timeout=0.1)
+                await started.wait()
+
+        asyncio.run(main())
+    """)
+    assert "has not stopped" in log and "await aclose()" in log
+
+
+def test_a_callback_that_the_end_of_the_loop_cancels_after_close_is_no_failure():
+    _, log = run_script("python", None, """
+        import asyncio, threading, cserf
+
+        async def main():
+            async def on_news(event):
+                called.set()
+                await asyncio.Future()
+
+            called = asyncio.Event()
+            async with cserf.connect(standalone=True) as cluster:
+                cluster.subscribe("news", on_news)
+                await cluster.asend("news")
+                await called.wait()
+
+        asyncio.run(main())
+        for thread in threading.enumerate():
+            if thread.name == "cserf callbacks":
+                thread.join()
+    """)
+    assert log == ""
+
+
 def test_a_stuck_python_callback_delays_no_invalidation_and_ends_in_a_reset():
     run_script("python", None, """
         import queue, threading, cserf

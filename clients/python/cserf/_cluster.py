@@ -141,7 +141,7 @@ class Cluster:
         - start() and stop(), plain or async, which return once the work has started or stopped.
           stop() also follows a start() that raised, and is repeated if it raises itself.
         - def run(stopping), which works on its own thread until that threading.Event is set.
-        - async def run(), which works until it is canceled.
+        - async def run(), which works until it is canceled. That does not stop a call in to_thread().
 
         run() must not return while its work is running, because nothing could stop that work. If it
         returns early, the process logs a warning and keeps the job. An exception is a failure, after

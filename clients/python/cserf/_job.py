@@ -19,7 +19,7 @@ from ._connection import SILENCE_TIMEOUT_S, Connection
 from ._errors import CserfError, to_cserf_error, traceback_of
 from ._messages import Record
 from ._standalone import Standalone
-from ._threads import Callback, OwnLoop, StopSignal, lock, log, spawn
+from ._threads import Callback, OwnLoop, StopSignal, lock, log, running_loop, spawn
 
 RUNNER_SILENCE_TIMEOUT_S = 3  # Other members count on a runner stopping after this time.
 RETRY_INTERVAL_S = 1
@@ -43,7 +43,12 @@ def checked_run(run: Callback) -> Callback:
 
 
 def run_until_stopped(name: str, run: Callback, stopping: StopSignal) -> None:
-    run(*_arguments(run, stopping), stopping=stopping)
+    try:
+        run(*_arguments(run, stopping), stopping=stopping)
+    finally:
+        if any(call.running() for call in stopping.abandoned):
+            log.warning("Job %r was canceled during to_thread() or run_in_executor(). That call is still running, and can "
+                        "overlap with the next runner; make the job a plain `def run(stopping)`, which gets its own thread", name)
     if not stopping.is_set():
         log.warning("Job %r has returned before it was told to stop. If it has left work running, such as a scheduler, that work "
                     "will keep running when the job moves; wait for `stopping`, or use start= and stop=", name)
@@ -133,8 +138,9 @@ class Job:
         if self._worker and self._worker is not threading.current_thread():
             self._worker.join(since + self._stop_timeout - time.monotonic())
             if self.running:
-                log.error("Job %r has not stopped within its stop_timeout of %g s, and may run twice",
-                          self.name, self._stop_timeout)
+                advice = ". close() has blocked the event loop, so use `await aclose()` or `async with`" if running_loop() else ""
+                log.error("Job %r has not stopped within its stop_timeout of %g s, and may run twice%s",
+                          self.name, self._stop_timeout, advice)
 
     def _stand(self, agent: Agent | Standalone) -> None:
         failures = 0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import threading
 from collections import deque
@@ -73,5 +74,7 @@ class Listeners:
             try:
                 if callback in self._topics:
                     callback(argument)
-            except BaseException:  # Even sys.exit() must not silence the other callbacks.
+            except BaseException as error:  # Even sys.exit() must not silence the other callbacks.
+                if self._closed and isinstance(error, asyncio.CancelledError):
+                    return  # The application is shutting down, and its event loop has canceled the remaining tasks.
                 log.exception("The callback %r has failed", callback.function)

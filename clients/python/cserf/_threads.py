@@ -10,7 +10,7 @@ import logging
 import os
 import sys
 import threading
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from concurrent.futures import Future, InvalidStateError, wait
 from typing import Any
 
@@ -81,10 +81,14 @@ def on_client_thread() -> bool:
 
 
 class StopSignal(threading.Event):
-    """An Event that a coroutine can wait for too: setting it completes `future`."""
+    """An Event that a coroutine can wait for too: setting it completes `future`.
+
+    If the signal has canceled a coroutine that was waiting for an executor, `abandoned` has those calls.
+    """
 
     def __init__(self) -> None:
         super().__init__()
+        self.abandoned: list[Future[object]] = []
         self.future: Future[None] = Future()
         self.future.set_running_or_notify_cancel()  # From now on, a coroutine cannot cancel it.
 
@@ -176,5 +180,23 @@ async def _await_until(awaitable: Awaitable[object], stopping: StopSignal) -> ob
         stopped.cancel()  # Otherwise, a later signal would call into a loop that has been closed.
     if task.cancelled() and not stopping.is_set():
         raise RuntimeError("the function raised CancelledError, although it was not told to stop")
+    stopping.abandoned = list(_executor_calls(task))
     task.cancel()
     return await task
+
+
+def _executor_calls(future: object) -> Iterator[Future[object]]:
+    """Finds the calls in threads or processes that an asyncio future is waiting for.
+
+    asyncio has no public interface for this. The result only leads to a warning, so if these private
+    attributes change, it is enough to find nothing.
+    """
+    for awaited in getattr(future, "_fut_waiter", None), *getattr(future, "_children", ()):  # of a task, or of gather()
+        if awaited is not None:
+            yield from _executor_calls(awaited)
+    with contextlib.suppress(Exception):
+        for callback, _ in getattr(future, "_callbacks", None) or ():
+            if getattr(callback, "__name__", None) == "_call_check_cancel":  # from wrap_future()
+                source = inspect.getclosurevars(callback).nonlocals["source"]
+                if isinstance(source, Future):
+                    yield source
