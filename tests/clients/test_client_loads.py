@@ -292,18 +292,18 @@ def test_the_recipe_for_tags_drops_every_page_with_the_tag_in_another_replica(ap
             return price - 1
 
         def read(key, names, load, until):
-            while get_tagged(key, names, load) != until:
+            while get_tagged(key, *names, load=load) != until:
                 time.sleep(0.01)
 
         while not tags.active:
             time.sleep(0.01)
-        get_tagged("other", ["product-2"], lambda: "cached")
-        get_tagged("list", ["product-2", "product-1"], save)
+        get_tagged("other", "product-2", load=lambda: "cached")
+        get_tagged("list", "product-2", "product-1", load=save)
         for _ in range(10):
             read("list", ["product-2", "product-1"], lambda: price, until=price)
             read("detail", ["product-1"], lambda: price, until=price)
             save()
-        print(get_tagged("other", ["product-2"], lambda: "loaded"))
+        print(get_tagged("other", "product-2", load=lambda: "loaded"))
     """, "node": f"""
         const {{ LRUCache }} = require("{NODE_MODULES}/lru-cache");""" + """
         const { randomUUID } = require("node:crypto");
@@ -332,3 +332,17 @@ def test_the_recipe_for_tags_drops_every_page_with_the_tag_in_another_replica(ap
         });
     """}[language]).replace("RECIPE", recipe.replace('import { randomUUID } from "node:crypto";', "")))
     assert (output, log) == (["cached"], "")
+
+
+def test_the_python_recipe_for_tags_takes_a_string_as_one_tag_and_not_as_its_letters():
+    output, _ = run_script("python", None, textwrap.dedent("""
+        import cserf
+        from cachetools import TTLCache
+
+        cluster = cserf.connect(standalone=True)
+        RECIPE
+        for price in "old", "new":
+            print(get_tagged("home", "product-7", load=lambda: price))
+            tags.invalidate("product-7")
+    """).replace("RECIPE", code_block("client-libraries.md", "def get_tagged")))
+    assert output == ["old", "new"]
