@@ -90,7 +90,10 @@ def test_a_frequent_task_with_a_job_of_its_own_moves_while_a_long_task_is_runnin
     (deployment.directory / "reminders").mkdir()
     reminders, reports = TaskLedger(deployment.directory / "reminders"), deployment.ledger
     deployment.write("app.py", replaced(code_block(PAGE, "# schedulers.py"), 'minute="*/5"', 'second="*"') + WSGI_APPLICATION)
-    first, second = start_and_scale_up(deployment, GUNICORN, reminders, ("reminders", "report"))
+    first, second = start_and_scale_up(deployment, GUNICORN, reports, ("reminders", "report"))
+    tags = first.agent.members()[first.agent.name]["tags"]
+    assert (tags["job:reminders"], tags["job:report"]) == ("running:3:sticky", f"running:{STOP_TIMEOUT_S}:sticky")
+    assert [replica_of(worker) for worker in reminders.runners()] == [first.agent.name]
     deployment.write("hold", "")
     wait_until(lambda: reports.entries()[-1][1] == "begin", "a report is running")
     first.agent.cli("maint", "-enable")
