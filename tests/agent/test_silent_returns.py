@@ -81,6 +81,21 @@ def test_a_quick_restart_that_no_fetch_has_seen_causes_no_reload(site, tmp_path)
     assert (tmp_path / "reloads").read_text() == "reload\n"
 
 
+def test_only_a_connection_that_holds_a_tag_is_told_of_a_change_before_the_list_is_quiet(site):
+    """`serf run -sticky` holds one. The notice after the quiet period is the one with details."""
+    agent = site.agent
+    with RpcClient(agent) as holder, RpcClient(agent) as other:
+        holder.call("tags", {"Tags": {"job:backup": "standby:5"}, "Hold": True})
+        for client in (holder, other):
+            client.call("stream", {"Type": "user", "Changes": True, "Details": True})
+        agent.cli("tags", "-set", "role=web")
+        early = []
+        while "role" not in repr(record := holder.next_record()):
+            early.append(record)
+        assert {} in early
+        assert other.next_record()["Members"]
+
+
 def test_a_leader_steps_down_for_the_member(site):
     site.begin_leave()
     with Watches() as watches:

@@ -369,6 +369,11 @@ void rpc_server_check_members(struct rpc_server *server)
     (void)server;
 }
 
+void rpc_server_notify_tag_holders(struct rpc_server *server)
+{
+    (void)server;
+}
+
 enum event_interest rpc_server_interest(const struct rpc_server *server,
                                         const struct event_key *event)
 {
