@@ -12,7 +12,7 @@ from hashlib import sha256
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, wait_until
+from agents import OURS, TIMEOUT_S, timeout_after, wait_until
 from diagnosis import findings
 from http_api import Api
 from jobs import Job, Watches, Workers
@@ -105,8 +105,17 @@ def test_a_job_that_stays_without_a_runner_says_why_in_its_stream_the_log_and_th
     record = stream.next("standby")
     assert (record["reason"], record["no_runner"]) == ("agent-starting", True)
     agent.wait_log(r'WARN.*Job "backup" has had no runner for over 8s: the agent has just started')
-    assert job_warnings(agent) == {"backup": "has no runner: " + record["message"]}
+    explanation = f"{record['message']} (stop_timeout=5m0s)"
+    assert job_warnings(agent) == {"backup": f"is claimed, but has not started: {explanation}"}
+    wait_until(lambda: job_warnings(agent) == {"backup": f"has no runner: {explanation}"}, "the claim is overdue", timeout_after(7))
     assert all("has no runner: the agent has just started" in agent.run("status", *flags).stdout for flags in ([], ["-all"]))
+
+
+def test_the_warning_about_a_job_without_a_runner_names_a_misspelled_service(agent):
+    stream = Api(agent).stand("backup?delay=0&service=wbe")
+    while not stream.next("standby").get("no_runner"):
+        pass
+    assert job_warnings(agent)["backup"].endswith("is not declared or not healthy (service=wbe)")
 
 
 def test_a_job_whose_client_keeps_disappearing_gets_an_advisory_and_keeps_running(agent):
