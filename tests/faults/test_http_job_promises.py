@@ -1,4 +1,4 @@
-"""The promises about jobs in docs/guarantees.md, with real agents, default timings and random faults. The workers hold file
+"""The promises about jobs in docs/jobs.md, with real agents, default timings and random faults. The workers hold file
 locks while they work, so the kernel judges the overlaps. JOB_SEED selects other faults."""
 
 import os
