@@ -99,6 +99,12 @@ static bool are_undecided(const void *scripts)
     return handler_event_is_undecided(scripts);
 }
 
+static bool have_started(const void *scripts)
+{
+    const struct handler_event *event = scripts;
+    return event->started;
+}
+
 static const struct participant_facts facts = {
     .identify = identify,
     .unix_ms = unix_ms,
@@ -111,6 +117,7 @@ static const struct participant_facts facts = {
     .interest = interest,
     .query_state = query_state,
     .are_undecided = are_undecided,
+    .have_started = have_started,
 };
 
 /* --- reports --- */

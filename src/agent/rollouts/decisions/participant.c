@@ -13,9 +13,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* An input about one service changes its release at most three times, with five effects each. Few
+/* An input about one service changes its release at most four times, with five effects each. Few
  * others can come with those, even counting the calls that the effects ask for. */
-enum { EFFECTS_PER_INPUT_MAX = 32 };
+enum { EFFECTS_PER_INPUT_MAX = 40 };
 
 bool participant_init(struct participant *participant, const struct participant_config *config,
                       uint64_t now)

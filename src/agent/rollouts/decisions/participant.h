@@ -43,6 +43,7 @@ struct participant_facts {
     enum turn_query_state (*query_state)(void *context, uint32_t query);
     /* Returns whether one of a turn's scripts is still queued or running. */
     bool (*are_undecided)(const void *scripts);
+    bool (*have_started)(const void *scripts); /* any of them */
 };
 
 struct participant_config {

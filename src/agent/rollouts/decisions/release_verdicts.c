@@ -140,8 +140,21 @@ static void change_release(struct participant *participant, const struct deploye
 void release_begin(struct service_turns *turns)
 {
     struct deployed_release release = get_release(turns->participant, span_text(turns->service));
+    turns->replaced = release.installed;
     installed_release_erase(&release.installed);
     change_release(turns->participant, &release, turns);
+}
+
+void release_restore(struct service_turns *turns)
+{
+    const struct member_health health = participant_own_health(turns->participant);
+    struct service instance;
+    if (!member_health_find_service(&health, span_text(turns->service), &instance))
+        return; /* A service loses its version when it is removed. */
+    struct deployed_release release = get_release(turns->participant, instance.name);
+    release_version_copy(release.installed.version, span_text(turns->replaced.version));
+    release.installed.is_erased = turns->replaced.is_erased;
+    change_release(turns->participant, &release, NULL);
 }
 
 /* `serf query -rolling` and the `serf deploy` of 0.9.0 send no stamp. What they install is treated

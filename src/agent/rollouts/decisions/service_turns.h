@@ -39,7 +39,7 @@ struct service_turns {
     bool replaces_release;
     bool is_erasing; /* the handlers wait while the old version is being removed from disk */
     bool is_installing;
-    struct installed_release installation;
+    struct installed_release installation, replaced;
     char respelled_name[sizeof DEPLOY_QUERY_PREFIX + SERVICE_NAME_SIZE_MAX]; /* of its query */
     struct effect postponed;       /* its query during `is_erasing`, if a client decides the turn */
     struct buffer postponed_texts; /* what that points into; otherwise empty */
@@ -110,6 +110,9 @@ void release_judge_all(struct participant *participant);
 
 /* Forgets the instance's version, and asks for participant_saved. */
 void release_begin(struct service_turns *turns);
+
+/* Undoes release_begin, for a turn that has not touched the instance. */
+void release_restore(struct service_turns *turns);
 
 /* Records what the handlers have installed, or for NULL that they have failed. */
 void release_finish(struct service_turns *turns, const struct installed_release *installed);

@@ -64,14 +64,27 @@ void participant_scripts_ended(struct participant *participant, uint64_t now, ui
 }
 
 /* Scripts that are admitted just as their query expires never start, and nothing reports their end.
- * The instance is then no longer in its turn, and may be outdated. */
+ * The instance then still has its release, unless a client has acted on the query. Call this only
+ * once the turn is no longer running. */
+static void restore_if_untouched(struct service_turns *turns)
+{
+    if (!turns->is_installing || !turns->scripts || turns->interest.clients == INTEREST_BY_NAME ||
+        turns->participant->config.facts->have_started(turns->scripts))
+        return;
+    turns->is_installing = false;
+    release_restore(turns);
+}
+
+/* An instance that is no longer in its turn may be outdated. */
 static void follow_expired_scripts(struct service_turns *turns)
 {
     struct participant *participant = turns->participant;
-    if (turn_is_running(turns))
+    if (turn_is_running(turns)) {
         turns->client_due = participant->now + CLIENT_POLL_INTERVAL_NS;
-    else
-        participant_members_changed(participant, participant->now);
+        return;
+    }
+    restore_if_untouched(turns);
+    participant_members_changed(participant, participant->now);
 }
 
 void turn_follow_client(struct service_turns *turns)
@@ -211,6 +224,7 @@ static void start_turn(struct service_turns *turns, struct effect query,
     if (replaces_release && request->deploy)
         respell_deploy(turns, &query);
     const struct turn_interest interest = interest_in(turns, &query);
+    restore_if_untouched(turns);
     turn_forget(turns);
     turns->is_installing = false;
     turns->installation = installed_release_of_start(request, query.query.payload);

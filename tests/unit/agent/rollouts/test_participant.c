@@ -13,7 +13,7 @@ static struct site {
     struct deployed_release release;
     struct service_turns *saving;
     uint32_t query, published_query;
-    bool has_ended, is_drained;
+    bool has_started, has_ended, is_drained;
     unsigned effects[TURN_EFFECT_REFRESH_TAGS + 1]; /* counts by kind */
     struct turn_report report;
 } web, api;
@@ -94,6 +94,11 @@ static bool are_undecided(const void *scripts)
     return !((const struct site *)scripts)->has_ended;
 }
 
+static bool have_started(const void *scripts)
+{
+    return ((const struct site *)scripts)->has_started;
+}
+
 static void forget(void *scripts)
 {
     (void)scripts;
@@ -110,7 +115,8 @@ static int set_up(void **state)
                                                    .is_drained_by_turn = is_drained_by_turn,
                                                    .interest = interest,
                                                    .query_state = query_state,
-                                                   .are_undecided = are_undecided};
+                                                   .are_undecided = are_undecided,
+                                                   .have_started = have_started};
     (void)state;
     web = (struct site){.release = {.service = "web", .installed.version = "v1"}};
     api = (struct site){.release = {.service = "api", .installed.version = "v1"}};
@@ -148,7 +154,7 @@ static void perform_effects(void)
             site->saving = effect.turns;
         } else if (effect.kind == TURN_EFFECT_ENQUEUE) {
             site->query = effect.start.query.query.query;
-            site->has_ended = false;
+            site->has_started = site->has_ended = false;
             participant_enqueued(effect.turns, now,
                                  effect.start.deciders == INTEREST_NONE ? NULL : site);
         } else if (effect.kind == TURN_EFFECT_PUBLISH) {
@@ -264,6 +270,46 @@ TEST_F(scripts_start_once_the_erased_version_is_saved, set_up, tear_down)
     assert_int_equal(web.effects[TURN_EFFECT_ADMIT], 0);
     save(&web);
     assert_int_equal(web.effects[TURN_EFFECT_ADMIT], 1);
+}
+
+/* The handlers' queue drops an expired query without a word. */
+static void drop_scripts(struct site *site)
+{
+    site->has_ended = true;
+    for (uint64_t expiry = now + 60 * NANOSECONDS_PER_S; now < expiry;)
+        fire_timer();
+}
+
+TEST_F(a_turn_that_expires_before_its_scripts_start_restores_the_version, set_up, tear_down)
+{
+    run_scripts(&web, DEPLOY);
+    drop_scripts(&web);
+    assert_string_equal(web.release.installed.version, "v1");
+}
+
+TEST_F(the_next_start_restores_the_version_if_the_last_scripts_never_started, set_up, tear_down)
+{
+    run_scripts(&web, DEPLOY);
+    web.has_ended = true;
+    start(&web, LATER_DEPLOY);
+    assert_int_equal(web.effects[TURN_EFFECT_ENQUEUE], 2);
+    assert_string_equal(web.release.installed.version, "v1");
+}
+
+TEST_F(a_turn_that_expires_after_one_of_its_scripts_restores_no_version, set_up, tear_down)
+{
+    run_scripts(&web, DEPLOY);
+    web.has_started = true;
+    drop_scripts(&web);
+    assert_string_equal(web.release.installed.version, "");
+}
+
+TEST_F(a_turn_that_a_client_may_have_handled_too_restores_no_version, set_up, tear_down)
+{
+    handlers.clients = INTEREST_BY_NAME;
+    run_scripts(&web, DEPLOY);
+    drop_scripts(&web);
+    assert_string_equal(web.release.installed.version, "");
 }
 
 TEST_F(a_turn_is_running_while_its_version_is_erased, set_up, tear_down)

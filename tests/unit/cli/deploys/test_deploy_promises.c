@@ -633,6 +633,13 @@ TEST(an_instance_whose_turn_expires_while_its_version_is_erased_is_still_reporte
     assert_true(run_scenario(1799081235710437, NULL, tested));
 }
 
+TEST(a_catch_up_does_not_reinstall_a_version_whose_replacement_never_started)
+{
+    size_t tested[PROMISES] = {0};
+    assert_true(run_scenario(1799088469826770, NULL, tested));
+    assert_true(run_scenario(1799088469827442, NULL, tested));
+}
+
 /* These scenarios break a promise as the checker reads it, for a reason that docs/guarantees.md gives. */
 TEST(known_limits_still_apply)
 {

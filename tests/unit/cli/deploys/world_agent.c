@@ -22,7 +22,7 @@ struct held_query {
     enum stage stage;
     bool is_for_application, is_for_logger;
     uint64_t exits_at; /* or 0 while the machine is installing the release */
-    bool is_answered, has_failed;
+    bool has_started, is_answered, has_failed;
 };
 
 static enum world_service service_named(struct span name)
@@ -129,6 +129,7 @@ static void send_answer(struct machine *machine, const struct held_query *query)
 static void start_handler(struct machine *machine, struct held_query *query)
 {
     query->stage = STAGE_RUNNING;
+    query->has_started = true;
     machine->agent.has_work = true;
     note_milestone(machine);
     if (query->is_for_logger)
@@ -222,6 +223,12 @@ static bool are_undecided(const void *scripts)
     return query->stage != STAGE_IDLE;
 }
 
+static bool have_started(const void *scripts)
+{
+    const struct held_query *query = scripts;
+    return query->has_started;
+}
+
 static const struct participant_facts facts = {
     .identify = identify,
     .unix_ms = unix_ms,
@@ -234,6 +241,7 @@ static const struct participant_facts facts = {
     .interest = interest,
     .query_state = query_state,
     .are_undecided = are_undecided,
+    .have_started = have_started,
 };
 
 /* --- effects --- */
