@@ -35,11 +35,14 @@ uint64_t election_stop_time(struct span claim)
     return job_state_parse(claim).stop_seconds * NANOSECONDS_PER_S + ELECTION_MARGIN_NS;
 }
 
-static void wait_for_stop(struct election *election, struct span claim, uint64_t now)
+/* If memory runs out, this member still waits, but the runner does not count as missing. */
+static void wait_for_stop(struct election *election, struct span name, struct span claim,
+                          uint64_t now)
 {
     uint64_t clear_at = now + election_stop_time(claim);
     if (clear_at > election->clear_at)
         election->clear_at = clear_at;
+    text_map_set(&election->missing, name, SPAN_EMPTY);
 }
 
 /* Returns true if the member still shows its claim, or shows that it has given it up. */
@@ -53,12 +56,23 @@ static bool is_accounted_for(const struct election_view *view, struct span name)
     return false;
 }
 
+static void update_missing(struct election *election, const struct election_view *view,
+                           uint64_t now)
+{
+    for (size_t i = election->missing.count; i-- > 0;) {
+        struct span name = span_text(election->missing.pairs[i].key);
+        if (now >= election->clear_at || is_accounted_for(view, name))
+            text_map_remove(&election->missing, name);
+    }
+}
+
 static void track_claims(struct election *election, const struct election_view *view, uint64_t now)
 {
+    update_missing(election, view, now);
     for (size_t i = 0; i < election->claims.count; i++) {
         const struct text_pair *claim = &election->claims.pairs[i];
         if (!is_accounted_for(view, span_text(claim->key)))
-            wait_for_stop(election, span_text(claim->value), now);
+            wait_for_stop(election, span_text(claim->key), span_text(claim->value), now);
     }
     text_map_fini(&election->claims);
     for (size_t i = 0; i < view->count; i++) {
@@ -69,7 +83,7 @@ static void track_claims(struct election *election, const struct election_view *
         /* Without history, a runner that is gone may have gone only a moment ago. */
         if (member->is_alive ? !text_map_set(&election->claims, member->name, state)
                              : !election->has_history)
-            wait_for_stop(election, state, now);
+            wait_for_stop(election, member->name, state, now);
     }
     election->has_history = true;
 }
@@ -277,6 +291,11 @@ bool election_sees_runner(const struct election *election)
     return false;
 }
 
+bool election_misses_runner(const struct election *election, uint64_t now)
+{
+    return election->missing.count > 0 && now < election->clear_at;
+}
+
 bool election_is_overdue(const struct election *election, uint64_t now)
 {
     return now - election->chosen_at >= election->delay + OVERDUE_NS;
@@ -334,4 +353,5 @@ void election_quarantine(struct election *election, uint64_t now)
 void election_fini(struct election *election)
 {
     text_map_fini(&election->claims);
+    text_map_fini(&election->missing);
 }

@@ -89,6 +89,7 @@ struct election {
     struct text_map claims;    /* the other live members that claim the job: name to tag value */
     bool has_history;          /* `claims` follows on from the previous view */
     uint64_t clear_at;         /* when a runner that vanished must have stopped */
+    struct text_map missing;   /* such runners, by name, until they show the job's tag again */
     uint64_t quarantine_until; /* 0 unless this member abstains; see election_quarantine */
     size_t rivals;             /* other candidates */
 
@@ -123,6 +124,10 @@ void election_started(struct election *election);
 
 /* Returns whether another member runs the job or is about to, as far as the tags show. */
 bool election_sees_runner(const struct election *election);
+
+/* Returns whether a runner that has vanished may still be stopping, without a tag to show that. Once
+ * its member has the job's tag again, that tag tells every candidate whether to wait. */
+bool election_misses_runner(const struct election *election, uint64_t now);
 
 /* Returns whether a chosen member has waited unusually long for the previous runner or its lease. */
 bool election_is_overdue(const struct election *election, uint64_t now);

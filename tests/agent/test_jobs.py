@@ -103,6 +103,22 @@ def test_the_claim_is_kept_while_a_process_of_the_job_cannot_be_stopped(pair, wa
     assert stuck.process.wait(TIMEOUT_S) == 0
 
 
+def test_a_runner_whose_agent_has_restarted_does_not_wait_for_its_own_stop_timeout(pair, watch, tmp_path):
+    preferred, other = pair
+    job = Job(tmp_path, "backup")
+    watch(preferred, "-delay=300ms", "-stop-timeout=1h", *job.flags(preferred))
+    job.wait_runner([preferred])
+    wait_until(lambda: other.members()[preferred.name]["tags"].get("job:backup") == "running:3600", "the claim has spread")
+    watch(other, "-delay=300ms", "-stop-timeout=1h", *job.flags(other))
+    wait_tag(other, "standby:3600")
+    assert preferred.interrupt() == 0
+    wait_tag(other, "running:3600")
+    wait_until(lambda: not job.runners(), "the job stops")
+    preferred.start()
+    job.wait_runner([preferred])
+    assert job.overlaps() == []
+
+
 def test_a_member_whose_job_keeps_failing_runs_it_only_if_no_other_can(pair, watch, tmp_path):
     preferred, other = pair
     job = Job(tmp_path, "backup")

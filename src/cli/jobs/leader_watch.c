@@ -47,6 +47,7 @@ struct watch {
     struct job_claim claim;
     struct job_state published; /* the tag that the connection holds, or JOB_ROLE_NONE */
     bool refused;               /* the agent has refused the tag, and that has been said */
+    uint64_t holder_stopped_by; /* when the client that had the tag instead must have stopped */
     bool short_claims;          /* there is no space for the details of a claim */
     bool said_not_joined, said_pending, said_cut_off, said_denied, said_vanished;
     size_t said_majority;                  /* the highest that -alive has been said to miss */
@@ -176,10 +177,13 @@ static bool is_tag_lost(const struct watch *watch)
     return self && !member_find_tag(self, span_text(watch->election->tag), &value);
 }
 
-/* A rival that has just arrived does not know of a runner elsewhere that may still be stopping. */
+/* A rival that has just arrived does not know of a runner elsewhere that may still be stopping. A
+ * runner that has returned, as after a restart of its agent, must not be kept waiting for itself. */
 static bool must_hold_claim(const struct watch *watch)
 {
-    return watch->published.role == JOB_ROLE_RUNNER && loop_now() < watch->election->clear_at;
+    uint64_t now = loop_now();
+    return watch->published.role == JOB_ROLE_RUNNER &&
+           (election_misses_runner(watch->election, now) || now < watch->holder_stopped_by);
 }
 
 static struct job_state own_state(const struct watch *watch, bool is_chosen)
@@ -423,8 +427,10 @@ static void step_down(struct watch *watch)
         advise("the agent has stopped or does not answer; waiting for the agent");
     leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
     election_interrupt(watch->election);
-    if (watch->refused) /* another client of the same agent may still be stopping the job */
-        watch->election->clear_at = loop_now() + watch->duty->stop_timeout + ELECTION_MARGIN_NS;
+    if (watch->refused) { /* another client of the same agent may still be stopping the job */
+        watch->holder_stopped_by = loop_now() + watch->duty->stop_timeout + ELECTION_MARGIN_NS;
+        watch->election->clear_at = watch->holder_stopped_by;
+    }
 }
 
 /* Returns false, after printing the reason, if -agent-timeout expires or the agent rejects us. */

@@ -86,6 +86,24 @@ TEST(a_claim_that_just_ends_is_followed_by_the_stop_timeout_of_its_member)
     }
 }
 
+TEST(a_vanished_runner_is_missing_until_it_shows_a_tag_again_or_must_have_stopped)
+{
+    static const char *const returns[] = {"standby:30", "running:30", "stopped"};
+    for (size_t i = 0; i < sizeof returns / sizeof returns[0]; i++) {
+        SCOPED(election_fini) struct election election = job_election();
+        vote(&election, 0, "a", "alive", "running:30");
+        vote(&election, 1 * S, "a", "left", "running:30");
+        vote(&election, 2 * S, "c", "alive", returns[i]);
+        assert_true(election_misses_runner(&election, 2 * S));
+        assert_false(election_misses_runner(&election, 31 * S + ELECTION_MARGIN_NS));
+        vote(&election, 3 * S, "c", "alive", "standby:30");
+        vote(&election, 3 * S, "a", "alive", NULL);
+        assert_true(election_misses_runner(&election, 3 * S));
+        vote(&election, 4 * S, "a", "alive", returns[i]);
+        assert_false(election_misses_runner(&election, 4 * S));
+    }
+}
+
 TEST(a_newcomer_waits_for_a_runner_that_may_just_have_left_but_at_most_an_hour)
 {
     SCOPED(election_fini) struct election election = job_election();
