@@ -31,7 +31,7 @@ class Replica:
         self.agent, self.port = agent, next_port()
         self.log_path = agent.cluster.new_path(f"{agent.name}-application", ".log")
         variables = environment(SERF_RPC_ADDR=agent.rpc_address, PORT=str(self.port), REPLICA=agent.name, SHOP=str(directory),
-                                PYTHONPATH=str(REPOSITORY / "clients/python"), **extra_variables)
+                                PYTHONPATH=str(REPOSITORY / "clients/python")) | extra_variables
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen([word.format(port=self.port) for word in command], cwd=directory, env=variables,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
@@ -88,8 +88,8 @@ class Deployment:
     def write(self, name, text):
         (self.directory / name).write_text(text, "utf-8")
 
-    def start_beside(self, agent, command):
-        self.replicas[agent.name] = Replica(self.directory, agent, command, self.variables)
+    def start_beside(self, agent, command, **variables):
+        self.replicas[agent.name] = Replica(self.directory, agent, command, self.variables | variables)
         return self.replicas[agent.name]
 
     def start(self, command, *flags, count=2):
