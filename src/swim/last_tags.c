@@ -7,10 +7,10 @@
 static const uint64_t detection_spread = NANOSECONDS_PER_MINUTE;
 
 /* Every change of tags raises the incarnation, so a higher one shows that an alive message is missing.
- * A verdict at incarnation 0 is the local one after a long pause, and shows nothing either way. */
+ * The record has incarnation 0 after a long pause, and then nothing shows that its tags are current. */
 void last_tags_note_incarnation(struct member_record *record, uint32_t incarnation)
 {
-    if (incarnation > record->incarnation || incarnation == 0)
+    if (incarnation > record->incarnation || record->incarnation == 0)
         record->missed_tags = 1;
 }
 

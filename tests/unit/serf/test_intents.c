@@ -392,3 +392,18 @@ TEST(buffered_leave_lasts_as_long_as_peers_list_it)
     assert_false(intents_say_left(node->serf, span_text("m5")));
     serf_node_free(node);
 }
+
+/* A peer that was isolated or paused lists running members that way, and they never refute it. */
+TEST(verdict_at_incarnation_zero_casts_no_doubt_on_the_tags_of_a_later_leave)
+{
+    struct serf_node *node = serf_node_new(NULL);
+    struct member_view leaver;
+    serf_node_add_peers(node, 6);
+    serf_node_receive_dead(node, 4, 0, 6);
+    serf_node_receive_leave(node, "m4", 12, false);
+    serf_node_receive_dead(node, 4, 1, 4);
+    assert_true(serf_find_member(node->serf, span_text("m4"), &leaver));
+    assert_int_equal(leaver.status, STATUS_LEFT);
+    assert_false(leaver.missed_tags);
+    serf_node_free(node);
+}
