@@ -68,6 +68,18 @@ static struct event_slice select_request(const struct serf *serf, uint32_t strea
     return (struct event_slice){0};
 }
 
+/* A new HashiCorp Serf agent cannot tell an event's age. It runs all events from the clock of the
+ * reply on, so it would run held ones from long before its join. */
+static void keep_past_from_legacy_peer(struct serf *serf, struct span request)
+{
+    struct serf_push_pull state = {0};
+    struct event_summary summary;
+    if (serf->cutoff.joined || !unsent_events_await_clock(serf))
+        return;
+    if (!event_summary_read_state(request, &state, &summary) && state.event_ltime == 1)
+        serf->unsent = (struct unsent_events){0};
+}
+
 void event_exchange_write(struct serf *serf, const struct swim_state_request *request,
                           struct buffer *out)
 {
@@ -78,6 +90,8 @@ void event_exchange_write(struct serf *serf, const struct swim_state_request *re
             event_fetch_write_request(serf, request->stream, out);
         return;
     }
+    if (request->is_reply)
+        keep_past_from_legacy_peer(serf, request->remote_state);
     BUFFER(topics, PUSH_PULL_STATE_MAX);
     unsent_events_write_topics(serf, &topics);
     const struct event_slice slice = request->is_reply ? select_reply(serf, request->remote_state)

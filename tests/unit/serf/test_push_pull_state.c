@@ -106,6 +106,33 @@ TEST(state_carries_the_last_minute_of_events_if_there_are_no_legacy_peers)
     }
 }
 
+/* A Serf agent ignores the events before the clock that its join shows, and runs all later ones. */
+TEST(new_legacy_peer_gets_a_clock_that_is_past_the_held_events)
+{
+    for (uint64_t peer_clock = 1; peer_clock <= 2; peer_clock++) {
+        struct serf_node *node = serf_node_new(NULL);
+        const struct span seed = span_text("nobody.example");
+        uint64_t now = node->serf->core.now;
+        struct serf_push_pull encoded;
+        BUFFER(request, 256);
+        BUFFER(reply, 4096);
+        serf_retry_join(node->serf, now, &seed, 1, &(struct retry_join){0});
+        assert_true(
+            serf_user_event(node->serf, now, span_text("old"), SPAN_EMPTY, false, IGNORED_ERROR));
+        serf_message_write(&request, SERF_PUSH_PULL, &serf_push_pull_structure,
+                           &(struct serf_push_pull){.event_ltime = peer_clock});
+        push_pull_state_write(
+            node->serf,
+            &(struct swim_state_request){.is_reply = true, .remote_state = buffer_span(&request)},
+            &reply);
+        assert_true(
+            message_read(span_from(buffer_span(&reply), 1), &serf_push_pull_structure, &encoded));
+        /* A peer that has events is no newcomer, and the held one is going to move behind those. */
+        assert_int_equal(encoded.event_ltime, peer_clock == 1 ? 2 : 1);
+        serf_node_free(node);
+    }
+}
+
 /* --- remote state --- */
 
 TEST(zero_clocks_do_not_change_the_local_clocks)
