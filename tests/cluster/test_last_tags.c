@@ -103,3 +103,17 @@ TEST(all_members_rely_on_the_tags_of_a_member_that_is_killed_while_it_is_leaving
         assert_false(misses_tags(network, i));
     network_free(network);
 }
+
+/* Its states list every member as suspect, at incarnation 0. */
+TEST(a_member_that_resumes_after_a_long_pause_does_not_make_its_peers_doubt_any_tags)
+{
+    struct network *network = cluster(3, NULL);
+    network->hosts[2].paused = true;
+    network_run(network, SECONDS(60));
+    network->hosts[2].paused = false;
+    network_run(network, SECONDS(30));
+    host_leave(network, &network->hosts[LEAVER]);
+    network_run(network, SECONDS(5));
+    assert_false(misses_tags(network, WITNESS));
+    network_free(network);
+}
