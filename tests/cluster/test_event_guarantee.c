@@ -545,6 +545,27 @@ TEST(gap_is_not_reported_while_an_unreachable_member_may_close_it)
     network_free(network);
 }
 
+/* In a young cluster, a member that lacks an event shows the cluster's id as merely proposed. */
+TEST(member_that_returns_through_a_peer_with_a_gap_still_runs_the_events_of_its_absence)
+{
+    for (uint64_t unheard = 0; unheard <= 1; unheard++) {
+        struct network *network = cluster(3, NULL);
+        struct host *peer = &network->hosts[0], *host = &network->hosts[2];
+        host_leave(network, host);
+        network_run(network, SECONDS(3));
+        network_kill(network, host);
+        host_force_leave(network, peer, "n3", true);
+        network_run(network, SECONDS(2));
+        host_hears(network, peer,
+                   &(struct user_event_message){.ltime = 1 + unheard, .name = span_text("missed")});
+        network_run(network, SECONDS(3));
+        join(network, start(network, 2, NULL), 0);
+        network_run(network, SECONDS(5));
+        assert_int_equal(runs(host, "missed"), 1);
+        network_free(network);
+    }
+}
+
 TEST(clock_from_the_snapshot_of_another_cluster_is_no_gap)
 {
     struct network *network = cluster(4, NULL);

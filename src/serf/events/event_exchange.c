@@ -154,6 +154,9 @@ bool event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, 
     serf->exchange.replaying = serf->exchange.replay_pending || event_membership_replays(serf);
     if (!event_summary_read(state, &summary) || !is_from_peer(serf, &summary))
         return false;
+    /* A peer that lacks events may show our own id as merely proposed (event_summary.c). */
+    if (summary.cluster == (serf->cutoff.cluster | CLUSTER_ID_PROPOSED))
+        summary.cluster = serf->cutoff.cluster;
     bool skips = brings_foreign_clock(serf, state, &summary);
     skip_times(serf, skips ? state->event_ltime : summary.skipped_to);
     /* The first member of a cluster has nobody to broadcast its past to. */
