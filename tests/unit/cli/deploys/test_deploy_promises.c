@@ -653,6 +653,8 @@ TEST(known_limits_still_apply)
         1799080270693416,
         /* "Until it has rejoined, its failures go unnoticed." */
         1799081235712092,
+        /* "The restart also erases a failure that no poll has seen yet." */
+        1799088469826818,
         /* "So is a failure just before that, which no poll has seen yet." */
         1799081562780424,
         /* "An application that never responds holds its turn until the query expires." */
