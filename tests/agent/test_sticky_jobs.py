@@ -2,14 +2,16 @@
 
 import json
 import signal
+import subprocess
 from contextlib import ExitStack
 
 import pytest
 
-from agents import OURS, wait_until
+from agents import OURS, timeout_after, wait_until
 from http_api import Api
 from jobs import Job, Workers
 from previous import previous_release
+from rpc import RpcClient
 
 MARKED = "running:2:sticky"
 
@@ -108,6 +110,47 @@ def test_a_drained_runner_is_still_working_when_its_successor_claims_the_job(clu
         seen.append(dict(shown))
     assert {"db-1": "running:2:drained:sticky", "db-2": "running:2"} in seen
     job.wait_runner([second])
+
+
+@pytest.mark.parametrize("stand", ["serf run"], indirect=True)
+@pytest.mark.parametrize("returns", [True, False], ids=["restarted", "gone"])
+def test_a_successor_waits_for_the_stop_timeout_only_until_the_runner_is_back_on_standby(cluster, job, stand, returns):
+    first = cluster.agent(OURS, "db-1")
+    stand(first, stop_timeout="1h")
+    job.wait_runner([first])
+    second = cluster.grow(OURS, "db-2", join=[first])
+    wait_state(second, first, "running:3600:sticky")
+    stand(second, stop_timeout="1h")
+    wait_state(first, second, "standby:3600")
+    assert first.interrupt() == 0
+    wait_state(second, second, "running:3600")
+    wait_until(lambda: not job.runners(), "the job stops")
+    if returns:
+        first.start()
+        first.cli("join", second.host)
+        job.wait_runner([second])
+    else:
+        wait_until(lambda: state(second, second) == "running:3600:waiting", "the claim is overdue", timeout_after(15))
+        assert starts(job) == ["db-1"]
+
+
+@pytest.mark.parametrize("stand", ["serf run"], indirect=True)
+def test_a_serf_run_that_inherits_the_tag_after_a_restart_does_not_vouch_for_the_earlier_holder(cluster, job, stand):
+    first = cluster.agent(OURS, "db-1")
+    second = cluster.grow(OURS, "db-2", join=[first])
+    with RpcClient(first) as holder:
+        holder.call("tags", {"Tags": {"job:backup": "running:3600:sticky"}, "Hold": True})
+        wait_state(second, first, "running:3600:sticky")
+        refused = first.background("run", "-sticky", "-stop-timeout=1h", "backup", "--", "sleep", "999", stderr=subprocess.PIPE, text=True)
+        assert any("another client of this agent holds the tag" in line for line in refused.stderr)
+        stand(second, stop_timeout="1h")
+        wait_state(first, second, "standby:3600")
+        assert first.interrupt() == 0
+    wait_state(second, second, "running:3600")
+    first.start()
+    first.cli("join", second.host)
+    wait_state(second, first, "running:3600:waiting")
+    assert starts(job) == []
 
 
 def test_a_sticky_candidate_and_one_of_version_0_14_settle_on_one_runner(cluster, job, stand):

@@ -103,6 +103,18 @@ static uint64_t within_lease(const struct watch *watch, uint64_t timeout)
 
 /* --- the election --- */
 
+/* A runner that returns after a restart of its agent takes a plain job back. A sticky one stays with the
+ * successor, which must then stop waiting for that runner. */
+static void observe(struct watch *watch, const struct election_view *view)
+{
+    struct election *election = watch->election;
+    uint64_t now = loop_now();
+    bool was_missing = election_misses_runner(election, now);
+    election_observe(election, view, now);
+    if (election->is_sticky && was_missing && !election_misses_runner(election, now))
+        election->clear_at = watch->holder_stopped_by;
+}
+
 /* Returns false if memory runs out. */
 static bool observe_members(struct watch *watch)
 {
@@ -120,7 +132,7 @@ static bool observe_members(struct watch *watch)
             member_find_tag(member, span_text(watch->election->tag), &members[i].value);
     }
     const struct election_view view = {span_text(watch->view.name), members, list->count};
-    election_observe(watch->election, &view, loop_now());
+    observe(watch, &view);
     free(members);
     return true;
 }
@@ -178,12 +190,15 @@ static bool is_tag_lost(const struct watch *watch)
 }
 
 /* A rival that has just arrived does not know of a runner elsewhere that may still be stopping. A
- * runner that has returned, as after a restart of its agent, must not be kept waiting for itself. */
+ * runner that has returned, as after a restart of its agent, must not be kept waiting for itself. A
+ * sticky rival would take any other tag here as a sign that this member's runner has stopped. */
 static bool must_hold_claim(const struct watch *watch)
 {
     uint64_t now = loop_now();
-    return watch->published.role == JOB_ROLE_RUNNER &&
-           (election_misses_runner(watch->election, now) || now < watch->holder_stopped_by);
+    bool has_claim = watch->published.role == JOB_ROLE_RUNNER;
+    if (now < watch->holder_stopped_by)
+        return has_claim || watch->election->is_sticky;
+    return has_claim && election_misses_runner(watch->election, now);
 }
 
 static struct job_state own_state(const struct watch *watch, bool is_chosen)
