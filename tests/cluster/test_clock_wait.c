@@ -199,23 +199,24 @@ TEST(very_first_event_waits_only_until_there_is_no_one_left_to_ask)
 }
 
 /* Neither kind of address can be a load balancer with older members behind it. */
-TEST(very_first_event_does_not_wait_for_a_loopback_address_or_a_name_that_does_not_resolve)
+TEST(very_first_event_does_not_wait_for_a_loopback_alias_or_a_name_that_does_not_resolve)
 {
-    struct network *network = cluster(OLD, NULL);
-    assert_true(endpoint_from_text(&network->service, "127.0.0.1", network->service.port));
-    assert_true(delay_after_join(network, "127.0.0.1") < 3 * moment);
-
-    network = cluster(OLD, NULL);
-    const struct span seeds[] = {span_text("10.0.0.1"), span_text("nobody.example")};
-    struct host *sender = start(network, OLD, NULL);
-    serf_retry_join(sender->serf, network->now, seeds, 2,
-                    &(struct retry_join){.interval = SECONDS(30)});
-    host_drain(network, sender);
-    network_run(network, moment);
-    send_event(network, sender, "hello");
-    network_run(network, 3 * moment);
-    assert_all_ran(network, "hello", 1);
-    network_free(network);
+    static const char *const other_seeds[] = {"127.0.1.1", "nobody.example"};
+    for (size_t i = 0; i < sizeof other_seeds / sizeof *other_seeds; i++) {
+        struct network *network = cluster(OLD, NULL);
+        struct host *sender = start(network, OLD, NULL);
+        assert_true(endpoint_from_text(&network->service, "127.0.1.1", sender->endpoint.port));
+        network->service_target = sender;
+        const struct span seeds[] = {span_text("10.0.0.1"), span_text(other_seeds[i])};
+        serf_retry_join(sender->serf, network->now, seeds, 2,
+                        &(struct retry_join){.interval = SECONDS(30)});
+        host_drain(network, sender);
+        network_run(network, moment);
+        send_event(network, sender, "hello");
+        network_run(network, 3 * moment);
+        assert_all_ran(network, "hello", 1);
+        network_free(network);
+    }
 }
 
 TEST(lone_member_whose_join_has_failed_shuts_down_at_once)

@@ -81,10 +81,22 @@ void clock_wait_start_asking(struct serf *serf)
         timer_set(&serf->core.timers, &serf->clock_wait.timer, serf->core.now);
 }
 
-/* Returns whether another check of the same addresses could reach other members. Any address that
- * answers may be a load balancer, except for loopback outside a pod. In a pod, a name that does not
- * resolve may also just be late. */
-static bool may_hide_members(const struct serf *serf, const struct join *join)
+/* Returns whether this is a loopback address with the port of a member on this machine, which then
+ * listens on all addresses. Other loopback addresses may belong to a local proxy. */
+static bool is_alias_of_local_member(struct serf *serf, const struct endpoint *address)
+{
+    struct endpoint advertised = member_endpoint(&serf->core.table, serf->core.self);
+    if (!endpoint_is_loopback(address) || endpoint_is_loopback(&advertised))
+        return false;
+    if (advertised.port == address->port)
+        return true;
+    advertised.port = address->port;
+    return core_alive_member_at(&serf->core, &advertised) != MEMBER_NONE;
+}
+
+/* Returns whether another check of the same addresses could reach other members. An address that
+ * answers may be a load balancer. In a pod, a name that does not resolve may also just be late. */
+static bool may_hide_members(struct serf *serf, const struct join *join)
 {
     if (join->skipped == 0 && join->reached == 0)
         return true;
@@ -93,7 +105,7 @@ static bool may_hide_members(const struct serf *serf, const struct join *join)
                join_has_unresolved(join);
     for (uint32_t i = 0; i < join->contact_count; i++) {
         const struct contact *contact = &join->contacts[i];
-        if (contact->state != CONTACT_FAILED && !endpoint_is_loopback(&contact->endpoint))
+        if (contact->state != CONTACT_FAILED && !is_alias_of_local_member(serf, &contact->endpoint))
             return true;
     }
     return join->new_members > 0;
