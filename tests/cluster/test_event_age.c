@@ -49,6 +49,21 @@ TEST(member_that_was_away_runs_the_recent_events_and_reports_the_rest_once)
     }
 }
 
+TEST(expired_event_that_arrives_before_the_first_state_is_reported)
+{
+    struct serf_config config = short_timeout();
+    struct network *network = network_new(1);
+    struct host *host = start(network, 0, &config);
+    network_run(network, SECONDS(3 * TIMEOUT));
+    host_hears(network, host,
+               &(struct user_event_message){
+                   .ltime = 1, .name = span_text("expired"), .age = SECONDS(2 * TIMEOUT) / 1000});
+    network_run(network, SECONDS(10));
+    assert_int_equal(runs(host, "expired"), 0);
+    assert_int_equal(host->events_missed, 1);
+    network_free(network);
+}
+
 /* Only the wall clock advances during a suspend, so by the core's clock both events predate the
  * join. */
 TEST(resumed_machine_runs_the_recent_events_and_reports_the_rest)

@@ -116,8 +116,9 @@ void event_gaps_notice(struct serf *serf, uint64_t from)
     uint64_t clock = serf->clocks.event;
     bool is_missing = event_gaps_find(serf, from, clock) < clock || serf->progress.interrupted > 0;
     bool has_news = is_missing || gaps->missed > 0;
+    bool is_owed = serf->cutoff.joined || gaps->some_lost;
     /* A gap before `from` has no audit yet if gossip opened it ahead of the first state. */
-    if (serf->cutoff.joined && !timer_armed(&gaps->audit_timer) &&
+    if (is_owed && !timer_armed(&gaps->audit_timer) &&
         (has_news || (!serf->exchange.has_met && event_gaps_find(serf, 0, clock) < clock))) {
         begin_audit(serf);
         timer_set(&serf->core.timers, &gaps->audit_timer, serf->core.now + audit_interval);
