@@ -14,7 +14,7 @@ pytestmark = pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not 
 # The scenario, its seed, the invariant that it violates, and the words with which the manual's exception begins.
 LIMITS = [
     ("newcomers-cut-off", 1, "gap report", "New members that reach only each other"),
-    ("contacted-before-its-join", 1799081562769366, "gap report", "An agent that has not joined can pass for another cluster"),
+    ("contacted-before-its-join", 4, "gap report", "An agent that has not joined can pass for another cluster"),
     ("alone-after-all-were-down", 246, "guarantee", "After all members have been down at once"),
     ("deploy-from-a-send-queue", 1425, "guarantee", "Just after two clusters have merged"),
     ("late-leave-intent", 1799090890923998, "last tags", "A leave that arrives late looks like"),
