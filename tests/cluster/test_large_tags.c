@@ -318,6 +318,14 @@ TEST(failure_overtakes_the_changes_of_all_members)
     network_free(network);
 }
 
+static bool misses_last_tags(uint32_t viewer, const char *name)
+{
+    struct member_view member;
+    assert_true(serf_find_member(network->hosts[viewer].serf, span_text(name), &member));
+    assert_int_equal(member.status, STATUS_LEFT);
+    return member.missed_tags;
+}
+
 TEST(change_just_before_a_leave_arrives)
 {
     for (uint64_t delay = 1; delay <= 40; delay += 39) {
@@ -328,8 +336,23 @@ TEST(change_just_before_a_leave_arrives)
         network_run(network, SECONDS(5));
         assert_int_equal(host_sees(&network->hosts[0], "n1"), STATUS_LEFT);
         assert_all_see(1, 'b', LARGE);
+        assert_false(misses_last_tags(0, "n1"));
         network_free(network);
     }
+}
+
+TEST(member_that_could_not_fetch_the_last_tags_of_one_that_is_killed_while_leaving_knows_it)
+{
+    form_cluster(2, 0);
+    struct host *leaver = &network->hosts[1];
+    network_cut(network, &network->hosts[0], leaver, false, true);
+    change(1, 'b', false);
+    host_leave(network, leaver);
+    network_run(network, MS(2));
+    network_kill(network, leaver);
+    network_run(network, SECONDS(60));
+    assert_true(misses_last_tags(0, "n1"));
+    network_free(network);
 }
 
 TEST(short_form_is_in_effect_exactly_while_another_kind_of_member_is_live)

@@ -13,7 +13,8 @@
 
 struct core;
 
-/* Takes the incarnation of a suspect or dead message, before the record does. */
+/* Takes the incarnation of a suspect or dead message, or of tags that have yet to be fetched, before
+ * the record does. */
 void last_tags_note_incarnation(struct member_record *record, uint32_t incarnation);
 
 /* Notes a member that may have been running while this one was out of contact with it. */

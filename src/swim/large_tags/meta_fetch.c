@@ -2,6 +2,7 @@
 #include "meta_fetch.h"
 
 #include "alive_summary.h"
+#include "last_tags.h"
 #include "meta_repeat.h"
 #include "state.h"
 #include "swim_internal.h"
@@ -200,10 +201,13 @@ void meta_fetch_on_summary(struct swim *swim, const struct endpoint *from, struc
         ((!is_self && state_is_old_news(swim, member, &subject, summary.incarnation)) ||
          apply_if_known(swim, from, summary, member)))
         return;
-    if (is_self) /* To refute it, it is enough to know that the metadata differs. */
+    if (is_self) { /* To refute it, it is enough to know that the metadata differs. */
         apply(swim, from, &summary);
-    else if (!apply_if_packed(swim, from, summary, packed))
+    } else if (!apply_if_packed(swim, from, summary, packed)) {
+        if (member != MEMBER_NONE)
+            last_tags_note_incarnation(member_at(&swim->core->table, member), summary.incarnation);
         start_fetch(swim, from, &summary, &subject);
+    }
 }
 
 /* --- the exchange --- */
@@ -250,8 +254,10 @@ static void correct_left_member(struct swim *swim, const struct endpoint *from,
     struct atom *identity =
         identity_intern(swim->core->pool, alive->node, alive->address, alive->port, alive->meta,
                         member_identity(table, member)->versions);
-    if (identity)
-        member_table_set_identity(table, member, identity);
+    if (!identity)
+        return;
+    member_table_set_identity(table, member, identity);
+    member_at(table, member)->missed_tags = 0;
 }
 
 void meta_fetch_on_reply(struct swim *swim, const struct swim_stream *stream)
