@@ -8,6 +8,7 @@ import itertools
 import json
 import re
 import shutil
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -26,6 +27,7 @@ from sidecar import KINDS, application_chart, user_workload, variables_of, write
 pytestmark = [pytest.mark.slow, pytest.mark.unsharded]
 REPLICAS = 2
 CONCURRENT_FORMS = 8
+HOSTS_LOCK = threading.Lock()  # next_host is not thread-safe.
 STATE_MOUNT = "/var/lib/serf"
 KEYRING = json.dumps(["T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s="])
 
@@ -108,7 +110,9 @@ class Workload:
     def start_pod(self, replica):
         old = self.agents.get(replica)
         name = old.name if old and (self.keeps_names or self.on_host) else f"shop-{next(self.serial)}"
-        self.start_agent(replica, name, old.host if old and self.on_host else next_host())
+        with HOSTS_LOCK:
+            host = old.host if old and self.on_host else next_host()
+        self.start_agent(replica, name, host)
         agent = self.agents[replica]
         self.applications[replica] = self.watches(agent, "-service=web", *self.job.flags(agent, stop="true"))
 
