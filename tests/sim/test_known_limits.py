@@ -16,6 +16,7 @@ LIMITS = [
     ("newcomers-cut-off", 1, "gap report", "New members that reach only each other"),
     ("contacted-before-its-join", 4, "gap report", "An agent that has not joined can pass for another cluster"),
     ("alone-after-all-were-down", 246, "guarantee", "After all members have been down at once"),
+    ("late-after-all-were-down", 1799091468271195, "guarantee", "After all members have been down at once"),
     ("deploy-from-a-send-queue", 1425, "guarantee", "Just after two clusters have merged"),
     ("own-deploy-before-the-join", 1799090890925110, "guarantee", "A coalescible event gives way"),
     ("late-leave-intent", 1799090890923998, "last tags", "A leave that arrives late looks like"),
