@@ -107,7 +107,8 @@ def test_a_job_that_stays_without_a_runner_says_why_in_its_stream_the_log_and_th
     agent.wait_log(r'WARN.*Job "backup" has had no runner for over 8s: the agent has just started')
     explanation = f"{record['message']} (stop_timeout=5m0s)"
     assert job_warnings(agent) == {"backup": f"is claimed, but has not started: {explanation}"}
-    wait_until(lambda: job_warnings(agent) == {"backup": f"has no runner: {explanation}"}, "the claim is overdue", timeout_after(7))
+    wait_until(lambda: job_warnings(agent) == {"backup": f"has no runner: {explanation}"}, "the claim is overdue",
+               timeout_after(7))
     assert all("has no runner: the agent has just started" in agent.run("status", *flags).stdout for flags in ([], ["-all"]))
 
 

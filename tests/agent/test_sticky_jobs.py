@@ -141,7 +141,8 @@ def test_a_serf_run_that_inherits_the_tag_after_a_restart_does_not_vouch_for_the
     with RpcClient(first) as holder:
         holder.call("tags", {"Tags": {"job:backup": "running:3600:sticky"}, "Hold": True})
         wait_state(second, first, "running:3600:sticky")
-        refused = first.background("run", "-sticky", "-stop-timeout=1h", "backup", "--", "sleep", "999", stderr=subprocess.PIPE, text=True)
+        refused = first.background("run", "-sticky", "-stop-timeout=1h", "backup", "--", "sleep", "999",
+                                   stderr=subprocess.PIPE, text=True)
         assert any("another client of this agent holds the tag" in line for line in refused.stderr)
         stand(second, stop_timeout="1h")
         wait_state(first, second, "standby:3600")
