@@ -394,6 +394,23 @@ TEST(buffered_leave_lasts_as_long_as_peers_list_it)
 }
 
 /* A peer that was isolated or paused lists running members that way, and they never refute it. */
+TEST(member_that_got_only_the_intent_of_a_leave_doubts_the_tags_once_a_peer_lists_that_leave)
+{
+    for (int is_listed = 0; is_listed <= 1; is_listed++) {
+        struct serf_node *node = serf_node_new(NULL);
+        struct member_view leaver;
+        serf_node_add_peers(node, 6);
+        serf_node_receive_leave(node, "m4", 12, false);
+        if (is_listed)
+            receive_listed_leave(node, "m4", 12);
+        serf_node_receive_dead(node, 4, 1, 6);
+        assert_true(serf_find_member(node->serf, span_text("m4"), &leaver));
+        assert_int_equal(leaver.status, STATUS_LEFT);
+        assert_int_equal(leaver.missed_tags, is_listed);
+        serf_node_free(node);
+    }
+}
+
 TEST(verdict_at_incarnation_zero_casts_no_doubt_on_the_tags_of_a_later_leave)
 {
     struct serf_node *node = serf_node_new(NULL);
