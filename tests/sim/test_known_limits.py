@@ -18,17 +18,32 @@ LIMITS = [
     ("alone-after-all-were-down", 246, "guarantee", "After all members have been down at once"),
     ("late-after-all-were-down", 1799091468271195, "guarantee", "After all members have been down at once"),
     ("deploy-from-a-send-queue", 1425, "guarantee", "Just after two clusters have merged"),
+    ("queued-deploy-after-a-restart", 1799094919920256, "guarantee", "or a member has restarted, ages decide"),
     ("own-deploy-before-the-join", 1799090890925110, "guarantee", "A coalescible event gives way"),
     ("late-leave-intent", 1799090890923998, "last tags", "A leave that arrives late looks like"),
     ("usable-for-one-verdict", 522, "resets", "The reset can also go to the other side"),
     ("usable-for-one-verdict", 60, "resets", "The reset can also go to the other side"),
 ]
 
+# These keep the promise, but the checker lacks the state to see that. Each scenario's comment says why.
+MISJUDGED = [
+    ("exclusions-overtaken-by-failures", 1799094919920118, "exclusions"),
+    ("twin-that-moves", 1799094919919630, "gap report"),
+]
+
+
+def violated_invariant(name, seed):
+    scenario = Path(__file__).with_name("scenarios") / f"{name}.scenario"
+    done = subprocess.run([SIMULATOR, "--format=json", f"--seed={seed}", scenario], capture_output=True, text=True, check=False)
+    return (json.loads(done.stdout)["violation"] or {}).get("invariant")
+
 
 @pytest.mark.parametrize("name, seed, invariant, exception", LIMITS, ids=[f"{limit[0]}-{limit[1]}" for limit in LIMITS])
 def test_the_scenario_fails_as_the_manual_says(name, seed, invariant, exception):
     assert exception in (Path(__file__).parents[2] / "docs/guarantees.md").read_text("utf-8")
-    scenario = Path(__file__).with_name("scenarios") / f"{name}.scenario"
-    done = subprocess.run([SIMULATOR, "--format=json", f"--seed={seed}", scenario], capture_output=True, text=True, check=False)
-    violation = json.loads(done.stdout)["violation"]
-    assert violation and violation["invariant"] == invariant
+    assert violated_invariant(name, seed) == invariant
+
+
+@pytest.mark.parametrize("name, seed, invariant", MISJUDGED, ids=[each[0] for each in MISJUDGED])
+def test_the_checker_still_misjudges_the_scenario(name, seed, invariant):
+    assert violated_invariant(name, seed) == invariant

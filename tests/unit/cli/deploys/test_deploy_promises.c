@@ -651,6 +651,10 @@ TEST(known_limits_still_apply)
         /* "A verified instance may be put into maintenance, and its failures are then ignored." This one
          * resets, and leaves before its new agent has answered a poll. */
         1799080270693416,
+        /* "It cannot know what happened to an instance that left the cluster before the next poll." The
+         * first has reset, and the second was overwritten. */
+        1799090890924880,
+        1799094919927264,
         /* "Until it has rejoined, its failures go unnoticed." */
         1799081235712092,
         /* "The restart also erases a failure that no poll has seen yet." */
