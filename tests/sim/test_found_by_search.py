@@ -160,3 +160,7 @@ def test_a_held_event_that_keeps_its_time_stays_unfinished():
 
 def test_gossip_does_not_end_the_wait_of_a_member_that_is_still_alone():
     assert_passes("gossip-before-any-member", 1799082792600498)
+
+
+def test_a_member_that_was_alone_gossips_no_old_leave():
+    assert_passes("leave-queued-while-alone", 1799094919920648)
