@@ -164,3 +164,11 @@ def test_gossip_does_not_end_the_wait_of_a_member_that_is_still_alone():
 
 def test_a_member_that_was_alone_gossips_no_old_leave():
     assert_passes("leave-queued-while-alone", 1799094919920648)
+
+
+def test_a_deploy_from_a_backlog_does_not_pass_for_newer_after_a_merge():
+    assert_passes("deploy-from-a-send-queue", 1425)
+
+
+def test_a_deploy_from_a_backlog_does_not_pass_for_newer_after_a_restart():
+    assert_passes("queued-deploy-after-a-restart", 1799094919920256)

@@ -70,3 +70,14 @@ void event_write(const struct user_event *event, uint64_t now, struct buffer *ou
                                          .nonce = event->nonce};
     serf_message_write(out, SERF_USER_EVENT, &user_event_structure, &message);
 }
+
+bool event_write_aged(struct span encoded, uint64_t since, uint64_t now, struct buffer *out)
+{
+    struct user_event_message message;
+    if (!message_read(span_from(encoded, 1), &user_event_structure, &message))
+        return false;
+    const struct user_event event = event_from_message(&message, since);
+    message.age = event_age(&event, now);
+    serf_message_write(out, SERF_USER_EVENT, &user_event_structure, &message);
+    return !out->failed;
+}

@@ -46,4 +46,8 @@ struct user_event event_from_message(const struct user_event_message *message, u
 /* Appends the message for a dated event, with its age unless it is fresh. */
 void event_write(const struct user_event *event, uint64_t now, struct buffer *out);
 
+/* Copies an encoded event, and adds the time from `since` until `now` to its age. Returns false if it is
+ * malformed, or does not fit into `out`. */
+bool event_write_aged(struct span encoded, uint64_t since, uint64_t now, struct buffer *out);
+
 #endif

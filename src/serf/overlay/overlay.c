@@ -27,12 +27,15 @@ static const uint64_t legacy_packet_cost = 5 * NANOSECONDS_PER_MS;
 /* What a regional copy takes from it: about as much as each of the three copies of a round. */
 static const uint64_t regional_copy_cost = 150 * NANOSECONDS_PER_US;
 
+/* A shorter wait in the queue counts as time in transit. */
+static const uint64_t shortest_counted_wait = 1 * NANOSECONDS_PER_S;
+
 /* --- the send queue --- */
 
 static struct atom *next_message(const struct overlay *overlay)
 {
     assert(overlay->count > 0);
-    return overlay->queue[overlay->first];
+    return overlay->queue[overlay->first].message;
 }
 
 /* Removes the first message, and passes its reference to the caller. */
@@ -52,7 +55,7 @@ static bool grow(struct overlay *overlay)
 {
     assert(overlay->count == overlay->capacity);
     uint32_t capacity = overlay->capacity ? 2 * overlay->capacity : INITIAL_CAPACITY;
-    struct atom **queue = calloc(capacity, sizeof *queue);
+    struct queued_message *queue = calloc(capacity, sizeof *queue);
     if (!queue)
         return false;
     for (uint32_t i = 0; i < overlay->count; i++)
@@ -64,27 +67,28 @@ static bool grow(struct overlay *overlay)
     return true;
 }
 
-static struct atom **queue_at(const struct overlay *overlay, uint32_t position)
+static struct queued_message *queue_at(const struct overlay *overlay, uint32_t position)
 {
     assert(position < overlay->capacity);
     return &overlay->queue[(overlay->first + position) % overlay->capacity];
 }
 
 /* Takes over the reference. Queries have a deadline, so they go ahead of all events. */
-static void insert(struct overlay *overlay, struct atom *message)
+static void insert(struct overlay *overlay, struct atom *message, uint64_t now)
 {
+    const struct queued_message entry = {message, now};
     assert(overlay->count < overlay->capacity);
     assert(overlay->queries <= overlay->count);
     overlay->bytes += message->size;
     if (message->bytes[0] != SERF_QUERY) {
-        *queue_at(overlay, overlay->count++) = message;
+        *queue_at(overlay, overlay->count++) = entry;
         overlay->events_queued++;
         return;
     }
     overlay->first = (overlay->first + overlay->capacity - 1) % overlay->capacity;
     for (uint32_t i = 0; i < overlay->queries; i++)
         *queue_at(overlay, i) = *queue_at(overlay, i + 1);
-    *queue_at(overlay, overlay->queries++) = message;
+    *queue_at(overlay, overlay->queries++) = entry;
     overlay->count++;
 }
 
@@ -128,12 +132,33 @@ static void enqueue(struct serf *serf, struct span message)
     if (!atom)
         return;
     overlay_repair_expect(serf, message);
-    insert(overlay, atom);
+    insert(overlay, atom, serf->core.now);
     if (!timer_armed(&overlay->timer))
         schedule_round(serf);
 }
 
 /* --- rounds --- */
+
+/* Returns the next message. If that is an event from a backlog, its wait is first added to its age.
+ * It would otherwise look newer than the events that have overtaken it through push/pull. */
+static struct span next_with_age(struct serf *serf)
+{
+    struct overlay *overlay = &serf->overlay;
+    struct queued_message *next = queue_at(overlay, 0);
+    struct span queued = atom_span(next->message);
+    if (queued.data[0] != SERF_USER_EVENT || serf->core.now - next->since < shortest_counted_wait)
+        return queued;
+    BUFFER(encoded, OVERLAY_MESSAGE_MAX);
+    struct atom *aged = event_write_aged(queued, next->since, serf->core.now, &encoded)
+                            ? intern(serf->core.pool, buffer_span(&encoded))
+                            : NULL;
+    if (!aged)
+        return queued;
+    overlay->bytes = overlay->bytes - queued.size + aged->size;
+    intern_release(serf->core.pool, next->message);
+    *next = (struct queued_message){aged, serf->core.now};
+    return atom_span(aged);
+}
 
 /* Sends one packet with as many queued messages as fit, and pays for its bytes. An oversized message gets a
  * packet of its own. */
@@ -141,7 +166,7 @@ static void send_packet(struct serf *serf, const uint32_t *targets, uint32_t cou
 {
     struct overlay *overlay = &serf->overlay;
     compound_reset(&overlay->packet);
-    while (overlay->count > 0 && overlay_append(serf, atom_span(next_message(overlay)), count))
+    while (overlay->count > 0 && overlay_append(serf, next_with_age(serf), count))
         overlay_repair_track(serf, dequeue(serf));
     if (overlay->packet.count > 0)
         overlay_charge(serf, swim_send_compound(serf->swim, &overlay->packet, targets, count));

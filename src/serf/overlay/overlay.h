@@ -32,6 +32,11 @@ enum {
     OVERLAY_QUEUE_BYTES_MAX = 4194304, /* of all queued messages */
 };
 
+struct queued_message {
+    struct atom *message;
+    uint64_t since; /* an event's age does not include the time from then on */
+};
+
 struct overlay {
     struct overlay_topology topology;
     struct overlay_repair repair;
@@ -43,7 +48,7 @@ struct overlay {
 
     /* The send queue, a circular buffer (owned, references held). Queries come before events, and
      * each kind is in order of arrival. */
-    struct atom **queue;
+    struct queued_message *queue;
     uint32_t first, count, capacity;
     uint32_t queries;       /* how many of `count` are queries */
     size_t bytes;           /* the total size of the queued messages */

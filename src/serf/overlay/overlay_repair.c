@@ -198,18 +198,12 @@ static uint64_t send_message(struct serf *serf, struct span message, uint32_t me
 static uint64_t retransmit(struct serf *serf, const struct forwarded_message *forwarded,
                            uint32_t member)
 {
-    if (forwarded->message->bytes[0] != SERF_USER_EVENT)
-        return send_message(serf, atom_span(forwarded->message), member);
-    struct user_event_message message;
-    if (!message_read(span_from(atom_span(forwarded->message), 1), &user_event_structure, &message))
-        return 0;
-    const struct user_event event = event_from_message(&message, forwarded->sent);
-    message.age = event_age(&event, serf->core.now);
-    BUFFER(encoded, USER_MESSAGE_MAX);
-    serf_message_write(&encoded, SERF_USER_EVENT, &user_event_structure, &message);
-    if (encoded.size > OVERLAY_MESSAGE_MAX) /* a peer's message may leave no space for the age */
-        return send_message(serf, atom_span(forwarded->message), member);
-    return encoded.failed ? 0 : send_message(serf, buffer_span(&encoded), member);
+    struct span message = atom_span(forwarded->message);
+    BUFFER(encoded, OVERLAY_MESSAGE_MAX); /* a peer's message may leave no space for the age */
+    if (message.data[0] == SERF_USER_EVENT &&
+        event_write_aged(message, forwarded->sent, serf->core.now, &encoded))
+        message = buffer_span(&encoded);
+    return send_message(serf, message, member);
 }
 
 static uint64_t flush_packet(struct serf *serf, uint32_t member)
