@@ -19,6 +19,7 @@ LIMITS = [
     ("late-after-all-were-down", 1799091468271195, "guarantee", "After all members have been down at once"),
     ("own-deploy-before-the-join", 1799090890925110, "guarantee", "A coalescible event gives way"),
     ("own-deploy-within-a-second", 1799094919922488, "guarantee", "or up to about a second earlier"),
+    ("leave-before-the-move", 1799094919924842, "last tags", "If no agent has seen the last tags"),
     ("late-leave-intent", 1799090890923998, "last tags", "A leave that arrives late looks like"),
     ("usable-for-one-verdict", 522, "resets", "The reset can also go to the other side"),
     ("usable-for-one-verdict", 60, "resets", "The reset can also go to the other side"),

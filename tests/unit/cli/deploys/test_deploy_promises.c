@@ -659,6 +659,7 @@ TEST(known_limits_still_apply)
         1799081235712092,
         /* "The restart also erases a failure that no poll has seen yet." */
         1799088469826818,
+        1799094919956696,
         /* "So is a failure just before that, which no poll has seen yet." */
         1799081562780424,
         /* "An application that never responds holds its turn until the query expires." */
