@@ -660,6 +660,10 @@ TEST(known_limits_still_apply)
         /* "The restart also erases a failure that no poll has seen yet." */
         1799088469826818,
         1799094919956696,
+        /* "If it interrupts another deploy's turn there, the first deploy cannot see that rival." */
+        1799094919977899,
+        /* "A script that has outlived a crash of its agent also goes unnoticed." */
+        1799094919978063,
         /* "So is a failure just before that, which no poll has seen yet." */
         1799081562780424,
         /* "An application that never responds holds its turn until the query expires." */
