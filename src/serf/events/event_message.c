@@ -7,9 +7,6 @@
 
 #include <assert.h>
 
-/* A rebroadcast of a younger event has no age, like the copies that may still be traveling on the
- * overlay. */
-static const uint64_t fresh_age = 1 * NANOSECONDS_PER_S / NANOSECONDS_PER_US;
 /* Ten years. It keeps the arithmetic on a peer's value from overflowing. */
 static const uint64_t age_max = UINT64_C(315360000) * NANOSECONDS_PER_S / NANOSECONDS_PER_US;
 
@@ -66,7 +63,7 @@ void event_write(const struct user_event *event, uint64_t now, struct buffer *ou
                                          .name = event->name,
                                          .payload = event->payload,
                                          .coalesce = event->coalesce,
-                                         .age = age < fresh_age ? 0 : age,
+                                         .age = age < EVENT_FRESH_NS / NANOSECONDS_PER_US ? 0 : age,
                                          .nonce = event->nonce};
     serf_message_write(out, SERF_USER_EVENT, &user_event_structure, &message);
 }

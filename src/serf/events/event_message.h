@@ -5,6 +5,7 @@
 
 #include "effect.h"
 #include "serf_message.h"
+#include "time_units.h"
 
 /* The send time of an event that came in the push/pull state of an agent that knows no ages. */
 #define EVENT_UNDATED INT64_MAX
@@ -42,6 +43,10 @@ int64_t event_sent_at(uint64_t age, uint64_t now);
 
 /* Returns the event in a message that arrived at `now`. The spans are those of the message. */
 struct user_event event_from_message(const struct user_event_message *message, uint64_t now);
+
+/* A younger event is fresh, and is sent without an age, like the copies that may still be traveling on
+ * the overlay. */
+#define EVENT_FRESH_NS (1 * NANOSECONDS_PER_S)
 
 /* Appends the message for a dated event, with its age unless it is fresh. */
 void event_write(const struct user_event *event, uint64_t now, struct buffer *out);

@@ -27,9 +27,6 @@ static const uint64_t legacy_packet_cost = 5 * NANOSECONDS_PER_MS;
 /* What a regional copy takes from it: about as much as each of the three copies of a round. */
 static const uint64_t regional_copy_cost = 150 * NANOSECONDS_PER_US;
 
-/* A shorter wait in the queue counts as time in transit. */
-static const uint64_t shortest_counted_wait = 1 * NANOSECONDS_PER_S;
-
 /* --- the send queue --- */
 
 static struct atom *next_message(const struct overlay *overlay)
@@ -146,7 +143,7 @@ static struct span next_with_age(struct serf *serf)
     struct overlay *overlay = &serf->overlay;
     struct queued_message *next = queue_at(overlay, 0);
     struct span queued = atom_span(next->message);
-    if (queued.data[0] != SERF_USER_EVENT || serf->core.now - next->since < shortest_counted_wait)
+    if (queued.data[0] != SERF_USER_EVENT || serf->core.now - next->since < EVENT_FRESH_NS)
         return queued;
     BUFFER(encoded, OVERLAY_MESSAGE_MAX);
     struct atom *aged = event_write_aged(queued, next->since, serf->core.now, &encoded)
