@@ -204,7 +204,7 @@ def test_an_instance_that_min_healthy_protects_keeps_its_release_while_it_starts
     wait_line(command, "Waiting for the application to start on a")
     a.installed.write_text("v2\n")
     assert "-min-healthy" in wait_line(command, "Error: nothing was deployed")
-    assert a.releases() == ["v2"]
+    assert command.wait(TIMEOUT_S) == 1 and a.releases() == ["v2"]
 
 
 def test_an_instance_that_does_not_start_is_repaired_and_a_retry_does_not_wait_again(fleet):
