@@ -160,7 +160,7 @@ test-ci: ## what CI adds to `make test`: lint, packaging, machines and a short l
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests ci
 
-test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; over four hours
+test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; about 3.5 hours
 	@tools/install-packages $(test_packages) lint fuzz install-test clients slow-test package package-test image container cross image-test
 	@tools/install-node-packages
 	@tools/install-node-packages servers
