@@ -14,6 +14,22 @@ from .state import State, Unreachable
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 SETTLE_TIMEOUT_S = 30
 RUN_TIMEOUT_S = 10
+DESCRIPTION = """\
+Emulates a Kubernetes Deployment behind a Service named serf, on this machine.
+
+Each replica has its own network namespace and a container's environment, and
+runs the program as PID 1. The service address routes to a random replica.
+
+Where namespaces are not allowed, or with `up --mode loopback`, replicas have
+loopback addresses. `cut` is then not available, and a command started with
+`run` must be given its address, as in `-bind {address}`."""
+EXAMPLES = """\
+examples:
+  tools/cluster serf status
+  tools/cluster up --at-once --replicas 20
+  tools/cluster exec serf-4pglm -- serf health
+  tools/cluster run by-hand -- $PWD/build/hashicorp/serf agent -retry-join {service}
+  tools/cluster cut serf-4pglm"""
 
 
 class Failure(Exception):
@@ -476,7 +492,8 @@ def add_internal(commands):
 
 
 def parse(arguments):
-    parser = argparse.ArgumentParser(prog="tools/cluster", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tools/cluster", description=DESCRIPTION, epilog=EXAMPLES,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--state", default=default_state(), metavar="DIR",
                         help="directory for this cluster's files (default: build/cluster)")
     commands = parser.add_subparsers(dest="command_name", required=True, metavar="COMMAND")
