@@ -134,6 +134,7 @@ bool lzw_compress(struct lzw_table *table, struct span input, struct buffer *out
     assert(!points_into(input, out));
     size_t start = out->size;
     struct encoder encoder = {.entries = table->entries, .buckets = BUCKETS_MIN, .out = out};
+    /* The table is cleared for each message, so a short one uses only part of it. */
     while (encoder.buckets < BUCKETS_MAX && encoder.buckets < 2 * input.size)
         encoder.buckets *= 2;
     clear_dictionary(&encoder);
