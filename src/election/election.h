@@ -11,7 +11,9 @@
  *
  * A sticky runner marks its claim once it has started, and is then the *incumbent*. Every candidate
  * ranks an incumbent above the others in its condition, so the job moves only if it has to. If another
- * claim persists all the same, the hash decides between them. That happens after a partition.
+ * claim persists all the same, the hash decides between them. That happens after a partition. It
+ * first waits three seconds, so that an agent that wakes from a hang, and shows its old mark for a
+ * moment, does not displace its successor.
  *
  * This module does no I/O. Times are nanoseconds on the caller's clock. */
 #ifndef ELECTION_ELECTION_H

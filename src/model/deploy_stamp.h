@@ -1,10 +1,26 @@
-/* The rules by which an instance that has missed a deploy is *outdated* (docs/guarantees.md).
+/* The rules by which an instance that has missed a deploy is *outdated*.
  *
  * Versions have no order: a rollback installs an earlier one, and "latest" is installed many times.
  * So each deploy has a *stamp*, which an instance saves when its script succeeds. A deploy that has
  * reached the whole service is *complete*, which a canary never is, and gives its instances a *mark*.
  * The turns of the next unrestricted deploy keep that mark until it is complete itself. Otherwise,
  * no instance would count as outdated near the end of a deploy, or after one that has failed.
+ *
+ * A deploy is complete if it succeeds, no filter has left out an instance, every instance that had a
+ * turn has saved the stamp, and those on failed machines do not outnumber them. The smaller side of a
+ * partition thus cannot complete one. An instance loses its mark when it has a turn in a restricted
+ * deploy, in a rolling query, or in a deploy that succeeds without being complete. A failed script
+ * leaves the earlier stamp. A new instance has the earliest stamp, and so has one from another cluster.
+ * A service that is removed and declared again keeps its stamp and its mark.
+ *
+ * The rule has these limits:
+ *
+ * - If the current instances fail or are drained, all outdated ones serve again, even the oldest.
+ * - A wrong clock can reverse two deploys, if the second saw no instance with the stamp of the first.
+ * - On a full disk, the agent deletes its versions file, so its instances count as new after a
+ *   restart. On a disk that is read-only or hangs, a restart brings back the earlier stamp.
+ * - A stamp or a mark that does not fit into the tags makes no peer outdated. A catch-up still works,
+ *   because it asks the agents.
  *
  * Each agent judges its own instances, and publishes the verdict with the stamp:
  *

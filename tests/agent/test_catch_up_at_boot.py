@@ -1,4 +1,4 @@
-"""`serf deploy -catch-up -no-skip -node=SELF`, which every machine of an autoscaled group runs at boot (docs/guarantees.md)."""
+"""`serf deploy -catch-up -no-skip -node=SELF`, which every machine of an autoscaled group runs at boot (catch_up.h)."""
 
 import json
 import signal

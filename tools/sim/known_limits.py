@@ -1,8 +1,10 @@
-"""Tells a failure that docs/guarantees.md already explains from a new fault.
+"""Tells a known limit of the protocol from a new fault.
 
 The checkers stay strict, and a failure is classified only afterward. It is a known limit if the simulator's record of faults
 shows the limit's cause, and if the same scenario passes once that cause is taken out. tools/run-searches also compares how often
-each limit occurs with its recorded rate."""
+each limit occurs with its recorded rate.
+
+Each limit is explained here and in the header of its module, and has a scenario in tests/sim/test_known_limits.py."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -18,7 +20,8 @@ MOVING_S = 10  # within which a peer accepts a new address
 
 
 def leave_after_move(violation: Violation, faults: list[Fault]) -> Iterator[list[Edit]]:
-    """The member left within seconds of starting at a new address."""
+    """The member left within seconds of starting at a new address. No peer has accepted its last tags by then, so none
+    reports its services as down (last_tags.h)."""
     own = [fault for fault in faults if fault["member"] == violation["about"]]
     for move, leave in zip(own, own[1:]):
         if move["moves"] and leave["leaves"] and leave["seconds"] < move["seconds"] + move["pause"] + MOVING_S:
@@ -26,7 +29,8 @@ def leave_after_move(violation: Violation, faults: list[Fault]) -> Iterator[list
 
 
 def several_moves(violation: Violation, faults: list[Fault]) -> Iterator[list[Edit]]:
-    """Several members came back at new addresses during a network fault, shortly before the reset."""
+    """Several members came back at new addresses during a network fault, shortly before the reset. If an isolated
+    member learns of them all at once, one of them may get the reset in its place (death_notice.h)."""
     moves = [fault for fault in faults if fault["moves"] and not fault["healthy"]
              and violation["seconds"] < fault["seconds"] + fault["pause"] + MOVING_S]
     if len(moves) > 1:
@@ -36,7 +40,6 @@ def several_moves(violation: Violation, faults: list[Fault]) -> Iterator[list[Ed
 @dataclass(frozen=True)
 class Limit:
     name: str
-    exception: str  # the words with which docs/guarantees.md begins to describe it
     invariant: str
     symptom: str  # part of the violation's text
     causes: Callable[[Violation, list[Fault]], Iterator[list[Edit]]]  # yields the edits that take out each cause
@@ -44,8 +47,8 @@ class Limit:
 
 
 LIMITS = [
-    Limit("leave-after-move", "If no agent has seen the last tags", "last tags", "none relies on its", leave_after_move, 2000),
-    Limit("several-moves", "The reset can also go to the other side", "resets", "reset", several_moves, 2000),
+    Limit("leave-after-move", "last tags", "none relies on its", leave_after_move, 2000),
+    Limit("several-moves", "resets", "reset", several_moves, 2000),
 ]
 
 

@@ -1,7 +1,31 @@
 /* Names the phase that a job is in on this member, and checks its transitions and invariants.
  *
  * No decision depends on a phase. local_job.c decides from deadlines, because several of them can
- * run at once, and the phase is the one that matters most. */
+ * run at once, and the phase is the one that matters most.
+ *
+ * A job is in the first of these phases that applies:
+ *
+ * - stopping: the runner has been told to stop. It ends when the runner closes its connection, or
+ *   becomes an orphan when its time is up (job_stop.h).
+ * - running: there is a runner, and the member is chosen. It ends when the member loses the
+ *   election or its lease, or the runner fails or closes.
+ * - yielding: a sticky runner has lost only because it is drained. It ends when its successor's
+ *   delay has passed, or the drain is canceled.
+ * - orphaned: an orphan (local_jobs.h) may still be stopping. The tag is a claim or absent, since
+ *   any other value means that the job has stopped. It is "stopped" if the orphan could only be
+ *   another member's. A new agent assumes an orphan, unless its peers know of no crash under its
+ *   name and another member has claimed the job.
+ * - backing off: the member is chosen, but the last run has just started or failed.
+ * - claiming: the member is chosen. It ends when the delay has passed, no other claim is left, and
+ *   any lease is granted.
+ * - holding: the member has lost, but knows that a runner elsewhere may still be stopping. Its
+ *   claim tells newcomers to wait.
+ * - absent: the member has no client, or cannot set its tag.
+ * - released: the member has given up its claim, and has no client or is shutting down. It ends
+ *   when the others have had four seconds to see that.
+ * - abstaining: the agent has hung, cannot reach a quorum, or is cut off (cut_off.h). After a hang,
+ *   it ends when the member sees a claim or has no rivals, or after 35 seconds.
+ * - standby: the member is a candidate. */
 #include "jobs_internal.h"
 
 #include <assert.h>

@@ -1,7 +1,9 @@
 /* Creates the agent's Unix socket once the disk has space for it.
  *
  * The attempts run in the background, because a full XFS writes out all of its dirty data before it
- * refuses a new file, and the member must keep answering probes. */
+ * refuses a new file, and the member must keep answering probes.
+ *
+ * Until then, the agent takes commands only on its other sockets, such as /run/cserf/rpc.sock. */
 #ifndef AGENT_DELAYED_SOCKET_H
 #define AGENT_DELAYED_SOCKET_H
 

@@ -3,7 +3,18 @@
  *
  * It runs unattended on new machines, so it waits instead of guessing: for the agent to join, for
  * the reports of the instances, and for the rollouts that concern it (catch_up_plan.h). If one takes
- * over, it starts again. */
+ * over, it starts again.
+ *
+ * If nothing is left to do by then, it succeeds without verifying its instance, which the rollout
+ * that took over has done or reported.
+ *
+ * If no healthy instance has the last complete deploy, as under overload, only a new instance
+ * catches up, provided that a peer with the last mark is alive. Any other is skipped, or with
+ * -no-skip waits for a healthy peer until the timeout.
+ *
+ * An instance loses its version when a script fails or its service is removed. It is not outdated
+ * then, but -no-skip gives it a turn. If too few others are healthy, it first gets the timeout to
+ * start, and keeps its release if it becomes healthy. */
 #ifndef CLI_CATCH_UP_H
 #define CLI_CATCH_UP_H
 

@@ -47,7 +47,23 @@
  * while no other rollout is at work on any instance. rollout_catch_up.h has the details.
  *
  * A HashiCorp Serf agent answers a poll with a mere ack. Its instance is judged by its tags and the
- * clock, and is queried only once. */
+ * clock, and is queried only once.
+ *
+ * All of this is learned by polling, which has these limits:
+ *
+ * - What happens to an instance that leaves the cluster before the next poll stays unknown. That
+ *   matters most if the command was suspended.
+ * - A verified instance may be put into maintenance. Its failures are then ignored, and so is one
+ *   just before that, which no poll has seen yet.
+ * - An agent may restart with a graceful leave, and its instance is then verified again. Its
+ *   failures go unnoticed until it has rejoined, and the restart erases one that no poll has seen
+ *   yet. If it interrupts another deploy's turn, this one cannot see that rival, and only warns
+ *   that the version is unconfirmed.
+ * - A machine that drains and leaves during its turn is skipped, unless earlier turns have rebooted
+ *   their machines. If it returns during the deploy, its handlers run a second time. Only the drain
+ *   that `serf setup` installs tells a reboot from a scale-in.
+ * - An application that handles turns itself and never responds holds its turn until the query
+ *   expires: after the timeout, or ROLLOUT_CATCH_UP_TURN_NS later if it has waited for a catch-up. */
 #ifndef CLI_ROLLOUT_H
 #define CLI_ROLLOUT_H
 

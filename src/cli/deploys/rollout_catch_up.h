@@ -4,7 +4,15 @@
  * so it meets deploys and other catch-ups at any moment. Two principles follow: a catch-up never
  * disturbs another rollout, and no rollout fails because it had to wait for a catch-up.
  *
- * All functions accept any rollout, and have no effect unless a catch-up is involved. */
+ * All functions accept any rollout, and have no effect unless a catch-up is involved.
+ *
+ * Two catch-ups never drain serving instances at the same time, unless an agent is restarting, an
+ * instance recovers, or a command is suspended just as a turn begins. A script that has outlived a
+ * crash of its agent also goes unnoticed once its instance is put into maintenance.
+ *
+ * On a machine with several services, a deploy's turn goes ahead of the queued catch-ups. If one of
+ * them is already running its script, up to ROLLOUT_CATCH_UP_TURN_NS of that wait do not count
+ * toward the timeout. The wait and the deploy's own script together are limited to one hour. */
 #ifndef CLI_ROLLOUT_CATCH_UP_H
 #define CLI_ROLLOUT_CATCH_UP_H
 

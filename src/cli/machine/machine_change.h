@@ -10,7 +10,10 @@
  * files that have a copy.
  *
  * No function follows a symbolic link in the last component of a path. Those that return false append
- * the reason to change->error. */
+ * the reason to change->error.
+ *
+ * If setup is killed, or its disk fills up, it may not undo its steps. A service can then stay
+ * drained, or a proxy stopped, until the command is repeated. */
 #ifndef CLI_MACHINE_CHANGE_H
 #define CLI_MACHINE_CHANGE_H
 

@@ -2,7 +2,9 @@
  * with a recorded version whose files are empty.
  *
  * A script can write anywhere, but sync(2) waits forever for any mount that hangs. So each local file
- * system is flushed by a process of its own, which can be abandoned. */
+ * system is flushed by a process of its own, which can be abandoned.
+ *
+ * Before Linux 5.8, syncfs(2) reports no write errors, so a release may not have reached the disk. */
 #ifndef CLI_DISK_FLUSH_H
 #define CLI_DISK_FLUSH_H
 

@@ -11,6 +11,25 @@
  *
  * Events that do not arrive are fetched (event_exchange.h) or reported (event_gaps.h).
  *
+ * Delivery has these limits:
+ *
+ * - Events that only their sender holds when it stops are lost, and the others may report nothing.
+ * - With a snapshot from a backup, a member runs the events since that backup again.
+ * - After all members have been down at once, those without a snapshot count Lamport times from 1,
+ *   until one with a snapshot brings back the old clock. If that is beyond the window, or if it
+ *   recognizes none of the others, it reports what they sent before its return as missed.
+ * - A new or restarted member holds earlier events only once it has fetched them. Its source delays a
+ *   shutdown for that, but no longer than leave_timeout.
+ * - If one side of a partition gets a whole window ahead, both sides lose events. The side that is
+ *   ahead finds out only if the other still held them when the partition healed.
+ * - An event's age omits its time in transit and in the gossip queue. If a newcomer's first push/pull
+ *   is delayed by seconds, it can run events from as many seconds before it started.
+ * - An event that is sent before the join runs locally at once, and may get a higher Lamport time
+ *   later. If the sender stops before its own handlers have run, it reports the event as missed.
+ * - Two events with the same name, payload and Lamport time look alike once they have left the window.
+ *   A member that has run only one of them by then reports no gap.
+ * - A crash within five seconds of finding a gap can lose its report.
+ *
  * Calls in this directory go downward:
  *
  *     event_exchange                      push/pull

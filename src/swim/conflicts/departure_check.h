@@ -15,7 +15,12 @@
  * still hold the leave: one that learned of it late, or HashiCorp Serf 0.9.4, where it never expires.
  *
  * Every implementation of memberlist answers the probe, so a member can return whatever it runs. If
- * a probe is lost or not started, the next push/pull shows the same difference again. */
+ * a probe is lost or not started, the next push/pull shows the same difference again.
+ *
+ * Only the intent gives a leave its Lamport time. If the members that saw a leave have missed both
+ * that intent and the leaver's latest join, they cannot tell which came last. They list the member
+ * as left and the others as failed, until it is reaped or forced to leave. The same goes for a
+ * second leave, if the members that still list the first have missed the return in between. */
 #ifndef SWIM_DEPARTURE_CHECK_H
 #define SWIM_DEPARTURE_CHECK_H
 

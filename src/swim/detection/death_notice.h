@@ -10,7 +10,22 @@
  *
  * A HashiCorp Serf agent does neither, and its ack shows that. We
  * apply the rule on its behalf: a Serf agent that was away alone was isolated, whatever it says
- * about us, while two that were away together may have taken over our work. */
+ * about us, while two that were away together may have taken over our work.
+ *
+ * One outage can cause several resets, and the rule has these limits:
+ *
+ * - A member with a single peer cannot tell that peer's crash from its own isolation, so its
+ *   verdict always counts.
+ * - The small side of a partition takes itself for isolated while most of its probes fail. If the
+ *   partition heals within ISOLATION_GRACE_INTERVALS after that, the large side may get no reset.
+ * - If an isolated member learns at once that several peers have restarted at new addresses, one of
+ *   those peers may get the reset in its place.
+ * - Any peer's list can overrule the verdict of an isolated member. After most of a cluster has
+ *   crashed, a survivor can thus list a crashed member as alive until it fails a second time.
+ * - With a suspicion time of a second or less, cutting off one member can reset a few others.
+ * - Two Serf agents that crash together and restart cause a reset, and so does a member's only peer
+ *   if it restarts after being reaped. The reset can be missing if only one Serf agent of the other
+ *   side returns, or if the partition heals before two of them have been declared failed. */
 #ifndef SWIM_DEATH_NOTICE_H
 #define SWIM_DEATH_NOTICE_H
 

@@ -6,7 +6,13 @@
  * - A pause of more than gossip_to_the_dead_time makes the member list stale, because the other
  *   members may already have reaped members that died meanwhile. swim_report_pause handles it.
  *
- * Delays that keep recurring are the subject of starvation.h. */
+ * Delays that keep recurring are the subject of starvation.h.
+ *
+ * After a pause, a member advertises no other member until a peer has confirmed it. That does not
+ * fully protect a process that was stopped while its machine kept running: a peer's state may have
+ * waited in its sockets since then, and counts as a confirmation. A member that crashed meanwhile
+ * can thus be listed as alive until it fails a second time. A leave or a failure that has waited in
+ * the sockets is applied but not gossiped, because that member may have returned. */
 #ifndef SWIM_PROCESS_STALL_H
 #define SWIM_PROCESS_STALL_H
 

@@ -4,7 +4,12 @@
  *
  * A token bucket limits the datagrams that a member sends for this. Every member has the same
  * budget and spreads it evenly, so it is also what a member receives on average if the whole
- * cluster changes its metadata in a loop, whatever the size of the cluster. */
+ * cluster changes its metadata in a loop, whatever the size of the cluster.
+ *
+ * When many members change together, the last retransmission of each change waits for the whole
+ * backlog of gossip. A change or a leave that has been sent directly therefore waits only as long
+ * as its gossip would take without a backlog, and then succeeds. If the bucket has held it back
+ * until then, it is sent anyway, and counts against later changes. */
 #ifndef SWIM_DIRECT_UPDATE_H
 #define SWIM_DIRECT_UPDATE_H
 

@@ -5,6 +5,9 @@
  * drain, it would take the leave for an outage. It cannot get the tags, but it can tell that it may
  * lack them, and leave the verdict to the members that saw the leave.
  *
+ * If no member has seen the last tags, as when one leaves within seconds of restarting at a new
+ * address, none reports its services as down. Only expect_services then reveals the outage.
+ *
  * Both layers supply evidence. The next alive message about the member discards it. */
 #ifndef SWIM_LAST_TAGS_H
 #define SWIM_LAST_TAGS_H

@@ -6,7 +6,12 @@
  * answer the same question.
  *
  * A failed fetch is not retried, but falls back on UDP (meta_repeat.h). Gossip also repeats each
- * summary from several senders, and state digests reveal what is still missing after that. */
+ * summary from several senders, and state digests reveal what is still missing after that.
+ *
+ * Metadata that does not fit into a datagram even when it is packed needs TCP. A peer that can open
+ * no connections learns of such a change only when another member starts a push/pull with it, so a
+ * drain can arrive after the restart that it was meant to precede. If only the owner accepts no
+ * connections, it starts a push/pull once no peer has fetched its change for half a second. */
 #ifndef SWIM_META_FETCH_H
 #define SWIM_META_FETCH_H
 

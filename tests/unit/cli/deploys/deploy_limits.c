@@ -1,13 +1,14 @@
-/* The known limits of deploys and catch-ups (see deploy_limits.h). Each quotes docs/guarantees.md. */
+/* The known limits of deploys and catch-ups (see deploy_limits.h). Each has scenarios in
+ * known_limits_still_apply (test_deploy_promises.c). */
 #include "deploy_limits.h"
 
 /* The longest that a scenario keeps a machine drained, and an agent away. */
 #define DRAIN_MAX_NS   SECONDS(30)
 #define RESTART_MAX_NS SECONDS(8)
 
-/* "A verified instance may be put into maintenance, and its failures are then ignored. So is a failure
- * just before that, which no poll has seen yet." "Until it has rejoined, its failures go unnoticed. The
- * restart also erases a failure that no poll has seen yet." The same goes for another deploy's turn. */
+/* A rollout ignores the failures of an instance in maintenance, and cannot see those of one whose agent
+ * is restarting. Either also hides a failure, or another deploy's turn, that no poll has seen yet
+ * (rollout.h). */
 static bool hides_a_change(const struct case_history *history,
                            const struct incident_record *incident)
 {
@@ -21,8 +22,8 @@ static bool hides_a_change(const struct case_history *history,
            incident->at < violation->since + DETECTION_NS + violation->stalled_for;
 }
 
-/* "A script that has outlived a crash of its agent also goes unnoticed once you put its instance into
- * maintenance." */
+/* A script that has outlived a crash of its agent goes unnoticed once its instance is put into
+ * maintenance, so a catch-up may drain another instance meanwhile (rollout_catch_up.h). */
 static bool hides_a_script(const struct case_history *history,
                            const struct incident_record *incident)
 {
@@ -37,8 +38,8 @@ static bool hides_a_script(const struct case_history *history,
     return false;
 }
 
-/* "If the current instances fail or are drained, the outdated ones serve again." That includes the
- * oldest, even if another outdated one is newer. */
+/* If the current instances fail or are drained, the outdated ones serve again. That includes the
+ * oldest, even if another outdated one is newer (deploy_stamp.h). */
 static bool takes_a_current_instance(const struct case_history *history,
                                      const struct incident_record *incident)
 {
@@ -48,7 +49,7 @@ static bool takes_a_current_instance(const struct case_history *history,
            incident->effect != INCIDENT_OTHER && incident->effect != INCIDENT_APPLICATION_HANDLER;
 }
 
-/* "An application that never responds holds its turn until the query expires." */
+/* An application that never responds holds its turn until the query expires (rollout.h). */
 static bool holds_a_turn(const struct case_history *history, const struct incident_record *incident)
 {
     const struct violation *violation = &history->violation;

@@ -1,4 +1,4 @@
-/* Tells a broken promise that docs/guarantees.md already explains from a new fault.
+/* Tells a known limit of deploys from a new fault.
  *
  * The audit (deploy_promises.h) stays strict, and a violation is classified only afterward. It is a known
  * limit if one of the scenario's incidents fits that limit, and if the scenario passes without that

@@ -1,4 +1,5 @@
-/* Checks what docs/guarantees.md and docs/deploys.md promise about deploys and catch-ups.
+/* Checks what the manual promises about deploys and catch-ups. rollout.h, rollout_catch_up.h and
+ * deploy_stamp.h have the exact rules.
  *
  * It sees what a user could: the output and the status of each command, the scripts that have run,
  * and the version and the health that each agent publishes. It never reads a stamp, a mark or a rank.

@@ -706,7 +706,7 @@ TEST(a_catch_up_does_not_reinstall_a_version_whose_replacement_never_started)
     assert_true(run_scenario(1799088469827442, NULL, tested));
 }
 
-/* These scenarios break a promise as the checker reads it, for a reason that docs/guarantees.md gives. */
+/* These scenarios break a promise as the checker reads it, for a reason that deploy_limits.c gives. */
 TEST(known_limits_still_apply)
 {
     static const struct {
