@@ -121,7 +121,7 @@ def test_all_members_are_asked_and_only_what_differs_is_shown(mixed_cluster, tmp
     mixed_cluster.agent(SERF, "old", profile="local", join=[first])
     mixed_cluster.wait_all_alive()
     assert first.cli("status", "-all") == (
-        "No report       from members that embed libcserf, or run HashiCorp Serf or cserf 0.1: old\n"
+        "No report       from members that embed libcserf or run HashiCorp Serf: old\n"
         "All 2 others agree, and find nothing wrong\n")
     directory.rmdir()
     full.run("tags", "-set=a=b")

@@ -18,8 +18,7 @@ json_t *local_services_fetch(struct rpc_client *client, struct buffer *error)
     if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
                      &rpc_report_response_structure, &response, error)) {
         if (rpc_client_failure(client) != RPC_CLIENT_TIMED_OUT)
-            buffer_append_text(error,
-                               "; maintenance mode requires an agent running cserf 0.3 or later");
+            buffer_append_text(error, "; maintenance mode requires a cserf agent");
         return NULL;
     }
     json_t *report = json_tree_parse(response.report);

@@ -1,6 +1,6 @@
 /* Displays the agent's findings, which are its own diagnosis of what is wrong (docs/monitoring.md).
  *
- * Serf and cserf 0.1 have no findings. For those agents the functions fall back on the member
+ * HashiCorp Serf has no findings. For those agents the functions fall back on the member
  * counts, and status_next_steps supplies the recommendations. */
 #ifndef CLI_STATUS_FINDINGS_H
 #define CLI_STATUS_FINDINGS_H

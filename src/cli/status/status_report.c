@@ -65,14 +65,13 @@ enum text_style status_level_style(enum status_level level)
 
 /* --- fetching --- */
 
-/* Serf and cserf 0.1 do not know the report command, so their findings stay NULL. */
+/* HashiCorp Serf does not know the report command, so its findings stay NULL. */
 static bool fetch_findings(struct status_report *report, struct rpc_client *client,
                            struct buffer *error)
 {
     const struct rpc_report request = {.name = span_text("findings")};
     struct rpc_report_response response;
-    if (!report->is_cserf ||
-        span_starts_with(section_find(&report->runtime, "version"), "cserf 0.1."))
+    if (!report->is_cserf)
         return true;
     if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
                      &rpc_report_response_structure, &response, error))

@@ -33,7 +33,7 @@ struct status_report {
     json_t
         *summary; /* owned string: the headline if there is no finding; NULL with HashiCorp Serf */
     json_t *findings; /* owned array, most urgent first; NULL if the agent reports none */
-    json_t *services; /* owned array, the worst first; NULL before cserf 0.4 */
+    json_t *services; /* owned array, the worst first; NULL with HashiCorp Serf */
     json_t *jobs;     /* the same */
     /* Owned arrays of advisories (status_advisories.h). Each is NULL if there are none. */
     json_t *verdicts; /* the agent's array "unreachable" */
