@@ -10,8 +10,8 @@ import pytest
 
 from agents import REPOSITORY, timeout_after, wait_until
 from machine import booted, on_each
-from manual import code_block, sections
-from walkthrough import ADDRESSES, Site, no_request_fails, passage
+from manual import code_block
+from walkthrough import ADDRESSES, Site, copy_example, no_request_fails, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
@@ -39,11 +39,9 @@ def site(tmp_path_factory, private_network):
     """The cluster of the walkthrough, with the additions that it links to. Each test leaves it healthy."""
     with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
         site = MonitoredSite(machines)
-        *steps, deploy, application = sections("production.md").values()
-        for text in (application, *steps):
-            site.follow(text)
+        site.follow_walkthrough(last="Start the load balancer")
         with no_request_fails():
-            site.follow(deploy)
+            site.follow(passage("production.md", "Deploy"))
         site.key = site.lb.must("sudo cat /var/lib/serf/keyring.json").split('"')[1]
         for web in site.webs:
             web.write("/etc/serf/local.json", '{"tags": {"zone": "a"}}')
@@ -80,6 +78,14 @@ def test_a_reboot_fails_no_request_and_keeps_the_version(site):
             site.wait_healthy()
     for machine in site.machines:
         machine.wait("sudo serf status | grep 'version v2 on 2 instances'")
+
+
+def test_the_rollback_of_the_walkthrough_fails_no_request(site):
+    with no_request_fails():
+        site.follow(passage("production.md", "Roll back"))
+        site.wait_versions("v1", "v1")
+        site.lb.must("sudo serf deploy -settle=1s web v2")
+    site.wait_healthy()
 
 
 @pytest.mark.parametrize("command, reason", [
@@ -154,14 +160,12 @@ def test_a_bad_release_stops_at_one_instance_even_if_retried_and_can_be_rolled_b
     site.wait_healthy()
 
 
-def test_the_rolling_reboot_of_the_manual_fails_no_request(site):
+def test_the_rolling_reboot_of_the_examples_fails_no_request(site):
+    page = "../examples/rolling-reboot/README.md"
     for web in site.webs:
-        web.must("sudo apt install -y polkitd")
-        web.write("/etc/systemd/system/reboot-soon.service", code_block("maintenance.md", "sleep 5"))
-        web.write("/etc/polkit-1/rules.d/serf-reboot.rules", code_block("maintenance.md", "addRule"))
-        web.write("/etc/serf/reboot.json", code_block("maintenance.md", "query:reboot"))
-        web.must("sudo systemctl reload serf")
-    command = site.lb.command(code_block("maintenance.md", "15m reboot").splitlines()[0].removeprefix("$ "))
+        copy_example(web, "rolling-reboot")
+    site.follow(passage(page, "Install the handler"))
+    command = site.lb.command(code_block(page, "15m reboot").splitlines()[0].removeprefix("$ "))
     with no_request_fails(), subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as rollout:
         for web in site.webs:  # systemd-nspawn exits for a reboot, and expects to be started again.
             web.process.wait(timeout_after(30))

@@ -1,4 +1,4 @@
-"""The three machines of docs/production.md, on which tests follow passages of the manual.
+"""The three machines of docs/production.md, on which tests follow passages of that page or of an example's README.
 
 The last machines that a passage names in bold run each code block, and a block that is not a console session is the file
 whose path ends the sentence before it."""
@@ -6,9 +6,11 @@ whose path ends the sentence before it."""
 import contextlib
 import csv
 import re
+import shutil
 import socket
 
 from agents import REPOSITORY, TIMEOUT_S, wait_until
+from manual import sections
 from steady_requests import HttpClient, SteadyRequests
 
 ADDRESSES = {"lb-1": "10.0.0.1", "web-1": "10.0.0.2", "web-2": "10.0.0.3"}
@@ -20,6 +22,12 @@ EXAMPLES = "/usr/share/doc/cserf/examples/release-scripts"
 def passage(page, heading):
     """Returns the text from a heading of any level up to the next one."""
     return re.search(rf"(?ms)^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", (REPOSITORY / "docs" / page).read_text("utf-8"))[1]
+
+
+def copy_example(machine, name):
+    """Puts a directory of examples/ where the package installs it, so that a test needs no new package after an edit.
+    Installing the package afterward overwrites the files that it has too."""
+    shutil.copytree(REPOSITORY / "examples" / name, machine.root / "usr/share/doc/cserf/examples" / name, dirs_exist_ok=True)
 
 
 def running_servers(machine, service="web"):
@@ -49,6 +57,12 @@ class Site:
                     self.type(machine, block)
                 else:
                     machine.write(re.search(r"`(/\S+)`:\s*$", prose)[1], block)
+
+    def follow_walkthrough(self, last="Deploy"):
+        """Follows docs/production.md from its start to the end of the section `last`."""
+        steps = sections("production.md")
+        for heading in list(steps)[:list(steps).index(last) + 1]:
+            self.follow(steps[heading])
 
     def type(self, machine, session):
         """An indented line continues a command. Output on the page must match, with "..." standing for any text."""
