@@ -8,7 +8,8 @@
 enum {
     HTTP_HEAD_SIZE_MAX = 8192, /* of a head that is held in memory */
     /* Of a head that goes through http_head_read. A login proxy passes on session cookies, tokens and
-     * group names, which add up to tens of kilobytes for a user in hundreds of groups. */
+     * group names, which add up to tens of kilobytes for a user in hundreds of groups. A larger
+     * head gets status 431. */
     HTTP_STREAMED_HEAD_SIZE_MAX = 256 * 1024,
 };
 

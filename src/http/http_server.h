@@ -12,7 +12,7 @@
 #include "time_units.h"
 
 enum {
-    HTTP_CONNECTIONS_MAX = 64,
+    HTTP_CONNECTIONS_MAX = 64,         /* a further one closes the oldest */
     HTTP_UNSENT_MAX = 8 * 1024 * 1024, /* across all connections; a single response may exceed it */
     HTTP_PART_SIZE_MAX = 64 * 1024,
 };

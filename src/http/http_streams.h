@@ -11,7 +11,7 @@
 
 enum {
     HTTP_STREAMS_MAX = 16,
-    HTTP_STREAM_UNSENT_MAX = 1024 * 1024, /* per subscriber */
+    HTTP_STREAM_UNSENT_MAX = 1024 * 1024, /* per subscriber, which is then disconnected */
 };
 
 #define HTTP_HEARTBEAT_NS (15 * NANOSECONDS_PER_S)

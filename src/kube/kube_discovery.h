@@ -21,7 +21,7 @@ enum {
     KUBE_SETTINGS_MAX = 16,    /* cached settings strings; the oldest is evicted */
     KUBE_DISCOVERIES_MAX = 64, /* lookups waiting for a result */
     KUBE_PAGE_SIZE = 50,       /* items requested per page, unless that many are too large */
-    KUBE_PAGES_MAX = 64,       /* per list */
+    KUBE_PAGES_MAX = 64,       /* per list; the rest is left out */
     /* Most pods are about 10 KB of JSON, and etcd stores no object above 1.5 MiB by default. Reading
      * a page takes twice its size, and agent pods have tight memory limits. */
     KUBE_PAGE_BYTES_MAX = 4 * 1024 * 1024,

@@ -16,7 +16,8 @@ struct connection;
 enum {
     CONNECTION_READ_SIZE = 64 * 1024,        /* the most that one `received` call delivers */
     CONNECTION_WRITE_MAX = 64 * 1024 * 1024, /* the default limit on unsent bytes */
-    CONNECTION_BURST_MAX = 24 * 1024 * 1024, /* the large tags of a whole cluster, as JSON */
+    /* The large tags of a whole cluster, as JSON. Any more count as ordinary unsent bytes. */
+    CONNECTION_BURST_MAX = 24 * 1024 * 1024,
     CONNECTION_TEXT_SIZE = 56,
 };
 

@@ -13,7 +13,7 @@ enum {
     /* Steps in one match. Even among large tags, no agent sets a value of more than 512 bytes, so
      * no pattern with fewer than 8,000 states can reach this on one. A pattern has at most two
      * states per byte, unless it has counted repeats: it takes more than four of the largest kind,
-     * such as .{0,1000}, to get there. */
+     * such as .{0,1000}, to get there. A member then logs a warning, and does not answer the query. */
     EXPRESSION_STEPS_MAX = 4 * 1024 * 1024,
     EXPRESSION_CACHE_SIZE = 16, /* compiled patterns that expression_matches keeps */
 };

@@ -8,6 +8,7 @@
 
 #include "buffer.h"
 
+/* A request with more keys is refused, so a template that reads more tags fetches all of them. */
 enum { TAG_KEYS_MAX = 256, TAG_KEYS_SIZE_MAX = 32 * 1024 };
 
 /* A zeroed struct is an empty set. It must not move once it has a key. */

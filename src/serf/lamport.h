@@ -11,7 +11,9 @@
 struct serf;
 
 enum {
-    RING_IDS_MAX = 1024, /* user events, or queries, that may share one Lamport time */
+    /* User events, or queries, that may share one Lamport time. Further ones are dropped, and events
+     * are reported as a gap. */
+    RING_IDS_MAX = 1024,
     LTIME_BITS_MAX = 62,
 };
 

@@ -28,7 +28,7 @@
 struct serf;
 
 enum {
-    LEASE_VOTES_MAX = 4096, /* jobs for which a member has a binding vote */
+    LEASE_VOTES_MAX = 4096, /* jobs for which a member has a binding vote; further ones wait */
     LEASE_ROUNDS_MAX = 256, /* requests of the local member in progress */
 };
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from sim.engine import Result
 
-# The manual says that a partition "usually" heals within 15 seconds. No single run can contradict that, but a batch can.
+# A partition should usually heal within 15 seconds. No single run can contradict that, but a batch can.
 SLOW_HEALINGS_SHARE_MAX = 0.05
 HEALINGS_TO_JUDGE = 50
 

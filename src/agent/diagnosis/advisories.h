@@ -6,7 +6,7 @@
 
 #include "diagnose_input.h"
 
-/* Adds the arrays of the advisories, such as "unreachable" and "outdated" (docs/monitoring.md), to
+/* Adds the arrays of the advisories, such as "unreachable" and "outdated" (docs/protocol/agent.md), to
  * the open object, each only if it has entries. `now` is on the loop_now clock. Returns the number
  * of entries that are left out to keep the output buffer within `size_max` bytes. */
 size_t advisories_write_json(const struct serf *serf, const struct local_health *local,

@@ -61,7 +61,7 @@ void history_free(struct history *history);
 /* Appends a copy of an entry, and drops older ones if necessary. */
 void history_add(struct history *history, const struct history_entry *entry);
 
-/* Writes the fields of /v1/history (docs/monitoring-reference.md) into an open object, with the
+/* Writes the fields of /v1/history (docs/protocol/agent.md) into an open object, with the
  * entries from the time `from` on, oldest first. `start` is when recording began, and `offset`
  * converts monotonic seconds to Unix time. */
 void history_write_json(const struct history *history, uint32_t start, uint32_t from,

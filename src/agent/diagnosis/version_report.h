@@ -9,7 +9,7 @@
 enum { VERSIONS_REPORTED_MAX = 8 }; /* of one service; the instances with others share an entry */
 enum { MEMBERS_NAMED_MAX = 20 };    /* whose instance is outdated, or whose tags are full */
 
-/* Adds the fields about versions (docs/monitoring-reference.md) to the open object of a service. Most
+/* Adds the fields about versions (docs/protocol/agent.md) to the open object of a service. Most
  * are left out if no instance has a version or is outdated, and no deploy is running. */
 void version_report_write(const struct service_census *census, const struct service_count *service,
                           struct json_writer *json);

@@ -8,7 +8,8 @@
 
 #include "serf.h"
 
-enum { HTTP_FILTER_STEPS_MAX = 4000000 }; /* for all tag expressions of one request */
+/* For all tag expressions of one request, which otherwise gets status 400. */
+enum { HTTP_FILTER_STEPS_MAX = 4000000 };
 
 enum members_selected { SELECTED_ALL, SELECTED_BY_NAME, SELECTION_REFUSED };
 

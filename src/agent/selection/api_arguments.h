@@ -4,7 +4,7 @@
 
 #include "buffer.h"
 
-enum { API_PARAMETERS_MAX = 256 }; /* in a query string */
+enum { API_PARAMETERS_MAX = 256 }; /* in a query string; more get status 400 */
 
 struct api_parameter {
     struct span key, value;

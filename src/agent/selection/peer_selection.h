@@ -9,7 +9,7 @@
 #include "expression.h"
 #include "serf.h"
 
-enum { PEER_SELECTION_TAGS_MAX = 64 };
+enum { PEER_SELECTION_TAGS_MAX = 64 }; /* filters in a URL; more get status 400 */
 
 struct peer_selection {
     struct span service; /* empty selects members whatever their health */

@@ -15,7 +15,7 @@
 struct serf;
 
 enum {
-    EVENT_RESULTS_MAX = 4096,
+    EVENT_RESULTS_MAX = 4096,   /* older results are reported as unknown */
     RECEIPT_QUESTION_SIZE = 12, /* the Lamport time and the mark, big-endian */
     RECEIPT_NONCE_SIZE = 4,     /* which follows */
     RECEIPT_SIZE = 2,           /* the result and the status */

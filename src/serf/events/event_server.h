@@ -11,7 +11,8 @@
 
 enum {
     EVENT_SLICE_BYTES_MAX = 262144,
-    EVENT_TRANSFER_BYTES_PER_S = 4194304, /* in bursts of up to one second's worth */
+    /* In bursts of up to one second's worth. Beyond it, members join and fetch the events later. */
+    EVENT_TRANSFER_BYTES_PER_S = 4194304,
     FETCHING_PEERS_MAX = 32, /* a further one replaces the peer that has been silent the longest */
 };
 

@@ -26,7 +26,8 @@
 
 #include "swim.h"
 
-/* Each check may hold a stream, and half of the streams must remain for other uses. */
+/* Each check may hold a stream, and half of the streams must remain for other uses. Further
+ * checks wait for the next push/pull. */
 enum { DEPARTURE_CHECKS_MAX = 128 };
 
 struct departure_checks {

@@ -33,7 +33,8 @@
 #include "swim.h"
 
 enum {
-    /* Absences that are remembered in addition to one for each member in the table. */
+    /* Absences that are remembered in addition to one for each member in the table. The oldest
+     * is forgotten first. */
     EXTRA_ABSENCES_MAX = 4096,
     /* The verdicts of an isolated member count after all if they still stand when it has been in
      * contact for this many probe intervals. It was then on the small side of a partition. */

@@ -13,7 +13,11 @@
  * 4. The verdict ends with the next answer. If it recurs, a hold-down keeps it from flapping.
  *
  * Silence is measured in attempts rather than in time, so a stall of the local process costs a peer
- * at most one attempt. */
+ * at most one attempt.
+ *
+ * A silent machine stays reachable until it has failed if the member that sends it heartbeats can
+ * still reach it. A member that has several peers and loses all of them at once blames its own
+ * link. */
 #ifndef SWIM_REACHABILITY_H
 #define SWIM_REACHABILITY_H
 
@@ -23,7 +27,7 @@
 enum {
     REACHABILITY_SUCCESSORS_MAX = 16,
     REACHABILITY_WATCHES_MAX = 256,
-    REACHABILITY_ALERTS_PER_S = 100, /* datagrams */
+    REACHABILITY_ALERTS_PER_S = 100, /* datagrams; further alerts are not sent */
     REACHABILITY_ALERT_BURST = 4096,
 };
 

@@ -6,7 +6,13 @@
  * has failed. A starved member therefore waits longer for acks, and paces a backlog of joins.
  *
  * A single pause says nothing about the future, and must not delay the detection of a crash. So the
- * estimate is the longest recent delay that has occurred twice. */
+ * estimate is the longest recent delay that has occurred twice.
+ *
+ * With the lan profile, a member is starved once its timers have been over 50 ms late twice within
+ * a few seconds. Each probe, and the last ping before a verdict, then gets 8 times that delay, up
+ * to 8 s. A probe may be repeated once, so a crash is detected up to 24 s later, unless a faster
+ * member reports it. A round of gossip that has only joins to send waits 10 times the delay, up to
+ * 2 s. Job leases and the heartbeats of failover_time get no extra time. */
 #ifndef SWIM_STARVATION_H
 #define SWIM_STARVATION_H
 

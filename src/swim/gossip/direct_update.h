@@ -21,7 +21,7 @@ enum { DIRECT_UPDATE_DATAGRAMS_PER_S = 100 };
 
 /* The datagrams that changes can borrow from the bucket while their gossip is overdue. In the
  * largest cluster, the bucket pays for one change, and this for eight more. That covers the drain,
- * the restart and the new version of a deploy. */
+ * the restart and the new version of a deploy. Any further change waits for broadcast_timeout. */
 enum { DIRECT_UPDATE_OVERDRAFT = 8192 };
 
 struct direct_update {

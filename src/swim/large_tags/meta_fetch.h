@@ -18,8 +18,9 @@
 #include "stream_table.h"
 
 enum {
-    META_FETCHES_MAX = 32,          /* at once; half of the streams that are reserved for dialing */
-    META_FETCHES_WAITING_MAX = 256, /* well above the largest batch of a deploy */
+    META_FETCHES_MAX = 32, /* at once; half of the streams that are reserved for dialing */
+    /* Well above the largest batch of a deploy. Later gossip or a push/pull brings the rest. */
+    META_FETCHES_WAITING_MAX = 256,
 };
 
 struct waiting_fetch;

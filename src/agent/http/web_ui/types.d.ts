@@ -1,4 +1,4 @@
-// The agent's responses (docs/monitoring-reference.md), as far as the web UI reads them.
+// The agent's responses (docs/protocol/agent.md), as far as the web UI reads them.
 
 type Level = "healthy" | "unknown" | "warning" | "urgent";
 type Content = string | Node;
