@@ -1,4 +1,4 @@
-"""A small Django project for docs/application.md: a site that takes orders, a worker that ships them, and a report."""
+"""A small Django project (see README.md): a site that takes orders, a worker that ships them, and a report."""
 
 import os
 

@@ -12,9 +12,9 @@ import pytest
 from agents import OURS, REPOSITORY, TIMEOUT_S, environment, timeout_after, wait_until
 from diagnosis import findings, member
 from jobs import Job, Watches
-from manual import code_block
 
 PAGE = (REPOSITORY / "docs/maintenance.md").read_text("utf-8")
+AUTOSCALING = REPOSITORY / "examples/autoscaling"
 GRACE_SECONDS = 30
 
 
@@ -60,8 +60,8 @@ def test_pruned_machines_and_their_services_are_gone_from_every_member(cluster, 
 
 
 def test_only_an_autoscaled_machine_is_reaped_early(cluster):
-    settings = json.loads(code_block("autoscaling.md", "expect_services"))
-    tag = re.search(r'"tags": \{"(\w+)"', code_block("autoscaling.md", "#cloud-config"))[1]
+    settings = json.loads((AUTOSCALING / "permanent-member.json").read_text("utf-8"))
+    tag = re.search(r'"tags": \{"(\w+)"', (AUTOSCALING / "cloud-config.yaml").read_text("utf-8"))[1]
     first = cluster.agent(OURS, "lb", profile="local", config=settings)
     machines = member(cluster, "spot", first, tags={tag: "1s"}, **settings), member(cluster, "db", first, **settings)
     cluster.wait_all_alive()

@@ -1,4 +1,4 @@
-"""The group of docs/autoscaling.md: machines that boot from one image with the page's cloud-config and the real cloud-init.
+"""The group of examples/autoscaling: machines that boot from one image with its cloud-config and the real cloud-init.
 
 The test's own process is the autoscaler, the download server and the secret store. cloud-init may use only a local seed
 directory. Machines must be launched and started from the main thread, because they end with the thread that boots them."""
@@ -13,14 +13,13 @@ import tarfile
 import threading
 from pathlib import Path
 
-from agents import timeout_after, wait_until
+from agents import REPOSITORY, timeout_after, wait_until
 from debian_packages import package
 from machine import USER, Machine, booted, must, on_each
-from manual import code_block
 from setup_steps import form_cluster, set_up
-from walkthrough import EXAMPLES, Site, passage, running_servers
+from walkthrough import EXAMPLES, Site, copy_example, passage, running_servers
 
-PAGE = "autoscaling.md"
+PAGE = "../examples/autoscaling/README.md"
 SERVER = "10.0.0.254"
 LAUNCH_S = timeout_after(90)
 # It answers with its version and its machine. Overload, which the file /run/overloaded stands for, fails its health check.
@@ -75,8 +74,8 @@ class StorageRequest(http.server.BaseHTTPRequestHandler):
         self.respond(201)
 
 
-def from_page(word):
-    return code_block(PAGE, word).replace("https://downloads.example", f"http://{SERVER}")
+def example_file(name):
+    return (REPOSITORY / "examples/autoscaling" / name).read_text("utf-8").replace("https://downloads.example", f"http://{SERVER}")
 
 
 def installed_version(machine):
@@ -97,7 +96,7 @@ def make_image(machine):
 class Group:
     def __init__(self, lb, image, storage, cleanup):
         self.lb, self.image, self.storage, self._cleanup = lb, image, storage, cleanup
-        self.cloud_config = from_page("#cloud-config")
+        self.cloud_config = example_file("cloud-config.yaml")
         self.running = []  # the oldest first
         self._numbers = itertools.count(11)
 
@@ -149,7 +148,7 @@ class Group:
     # --- CI ---
 
     def start_pipeline(self, version, application=APPLICATION):
-        """Builds the tarball, and returns the process of the page's script."""
+        """Builds the tarball, and returns the process of the example's script."""
         source = application.replace("VERSION", version).encode()
         with tarfile.open(self.lb.root / "home" / USER / f"web-{version}.tar.gz", "w:gz") as archive:
             entry = tarfile.TarInfo("app.py")
@@ -205,8 +204,9 @@ def prepare_cluster(lb):
     lb.must("sudo apt install -y ./cserf_*.deb haproxy")
     form_cluster(lb)
     set_up(lb, "proxy web")
+    copy_example(lb, "autoscaling")
     Site([lb]).follow(passage(PAGE, "Prepare the cluster"))
-    lb.write("/srv/pipeline", from_page("upload()"))
+    lb.write("/srv/pipeline", example_file("pipeline"))
     lb.must("sudo install /dev/stdin /usr/local/bin/ssh", '#!/bin/sh\nshift\nexec sh -c "$*"\n')
     return set_up(lb, "token")
 

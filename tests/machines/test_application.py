@@ -1,4 +1,4 @@
-"""Follows docs/application.md on the walkthrough's machines, with real Django and PostgreSQL, and then has the CI user
+"""Installs examples/django on the walkthrough's machines, with real Django and PostgreSQL, and then has the CI user
 deploy good and bad releases. Each test leaves the site healthy."""
 
 import contextlib
@@ -12,7 +12,7 @@ from agents import timeout_after, wait_until
 from machine import booted, on_each
 from manual import sections
 from steady_requests import HttpClient, SteadyRequests
-from walkthrough import ADDRESSES, Site, passage
+from walkthrough import ADDRESSES, Site, copy_example, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
@@ -71,7 +71,10 @@ def no_visitor_fails():
 def shop(tmp_path_factory, private_network):
     with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
         shop = Shop(machines)
-        for text in (passage("production.md", "Form an encrypted cluster"), *sections("application.md").values()):
+        shop.follow(passage("production.md", "Form an encrypted cluster"))
+        for machine in machines:
+            copy_example(machine, "django")
+        for text in sections("../examples/django/README.md").values():
             shop.follow(text.replace("change-me", PASSWORD))
         shop.wait_healthy()
         yield shop

@@ -1,4 +1,4 @@
-"""The cloud-config of docs/autoscaling.md, with default timings, when what it needs is not there yet."""
+"""The cloud-config of examples/autoscaling, with default timings, when what it needs is not there yet."""
 
 import contextlib
 import re

@@ -1,4 +1,4 @@
-"""The script as-shop of docs/application.md with real secrets. tests/machines/test_application.py follows the whole guide."""
+"""The script as-shop of examples/django with real secrets. tests/machines/test_application.py follows the whole example."""
 
 import random
 import re
@@ -7,14 +7,14 @@ import subprocess
 
 import pytest
 
-from manual import code_block
+from agents import REPOSITORY
 
 DJANGO_ALPHABET = string.ascii_lowercase + string.digits + "!@#$%^&*(-_=+)"
 
 
 def run_with(variables, directory):
     (directory / "shop.env").write_bytes(variables.encode())
-    script = code_block("application.md", "setpriv").replace("/etc/shop.env", "./shop.env")
+    script = (REPOSITORY / "examples/django/deploy/as-shop").read_text("utf-8").replace("/etc/shop.env", "./shop.env")
     (directory / "as-shop").write_text(re.sub(r"setpriv( --\S+)+", "", script), "utf-8")
     (directory / "as-shop").chmod(0o700)
     return subprocess.run(["./as-shop", "env", "--null"], cwd=directory, capture_output=True, check=False)
