@@ -1,11 +1,14 @@
-# The container images, for Docker and Podman. docs/containers.md lists their contents.
+# The container images, for Docker and Podman. docs/install.md says how to run them.
 #
 #     docker build --tag cserf:0.16.0 .
 #     docker build --tag cserf:0.16.0-minimal --target minimal .
 #
 # The build stage runs on the builder's own architecture and cross-compiles for --platform, so it
-# needs no emulator. Docker's legacy builder leaves BUILDPLATFORM empty and rejects an empty
-# platform, while Podman 4.3 rejects a plain "linux" but does not see this ARG.
+# needs no emulator. Docker needs its buildx plugin for that, and Podman 4.3 must be told the builder's
+# platform, as in --build-arg BUILDPLATFORM=linux/amd64.
+#
+# Docker's legacy builder leaves BUILDPLATFORM empty and rejects an empty platform, while Podman 4.3
+# rejects a plain "linux" but does not see this ARG.
 ARG NATIVE_PLATFORM=linux
 FROM --platform=${BUILDPLATFORM:-$NATIVE_PLATFORM} debian:12-slim AS build
 WORKDIR /source

@@ -2,7 +2,11 @@
 #
 #     docker compose up
 #     docker compose exec seed serf members
+#     docker compose up --detach --scale member=7
 #     docker compose down
+#
+# WEB_UI_PORT chooses another port. With Podman, use "podman compose" or podman-compose. The members find each other by
+# service name, so Podman needs its DNS server, aardvark-dns.
 services:
   # Replicas cannot share a published port, so the member that serves the web UI is a service of its own.
   seed:

@@ -16,7 +16,6 @@ import yaml
 from agents import REPOSITORY, wait_until
 from containers import LIMITS, TIGHT, podman, require_image, require_runtime, version
 from hardening import check_link
-from manual import code_block
 from release_archive import ARCHIVE_NAME
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
@@ -86,8 +85,8 @@ def test_compose_up_builds_the_image_and_serves_a_cluster_of_five_on_localhost(c
     wait_for_five_members("the cluster has formed again")
 
 
-def test_the_manual_pairs_an_application_with_an_agent_that_requires_the_token(compose, tmp_path, request, monkeypatch):
-    project = yaml.safe_load(code_block("containers.md", "compose.yaml: an application"))
+def test_the_example_pairs_an_application_with_an_agent_that_requires_the_token(compose, tmp_path, request, monkeypatch):
+    project = yaml.safe_load((REPOSITORY / "examples/compose-application.yaml").read_text("utf-8"))
     project["services"]["shop"].update(image=IMAGE, entrypoint=["sleep", "9999"])
     (tmp_path / "compose.yaml").write_text(json.dumps(project), "utf-8")
     monkeypatch.setenv("SERF_TOKEN", "4f1c9a7e")
