@@ -74,7 +74,7 @@ SLASH = "a node name with a slash is accepted silently"
 NAME_SIZE = "a member's name with more than 255 bytes"
 NO_EFFECT = "`enable_compression`, `disable_coordinates` and `validate_node_names` have no effect"
 EXPLICIT_FALSE = "an explicit `false` in a later file changes nothing"
-NO_HTTP = "[health checks, metrics and members over HTTP](../../docs/monitoring-reference.md#http-endpoints)"
+MORE_COMMANDS = "the list of commands"
 BARE_ADDRESS = "`-bind=::1` is rejected: too many colons"
 IGNORED = "ignored arguments, and text after the configuration, are not mentioned"
 NOBODY_NAMED = "joining an empty address looks it up"
@@ -159,7 +159,7 @@ def call(name, to, *flags):
 ROWS_OF_THE_TABLE = [
     # --- the front door ---
     # All of these print the list of commands, which is longer in cserf.
-    *[differs(NO_HTTP, words, NONE) for words in
+    *[differs(MORE_COMMANDS, words, NONE) for words in
       ("", "help", "-h", "-help", "--help", "bogus", "bogus -h", "-bogus",
        "-version", "MEMBERS", "member", "''", "--", "-- members")],
     differs(HELP_COMMAND, "help members", NONE, same_status=False),
