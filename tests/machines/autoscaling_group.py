@@ -75,7 +75,8 @@ class StorageRequest(http.server.BaseHTTPRequestHandler):
 
 
 def example_file(name):
-    return (REPOSITORY / "examples/autoscaling" / name).read_text("utf-8").replace("https://downloads.example", f"http://{SERVER}")
+    text = (REPOSITORY / "examples/autoscaling" / name).read_text("utf-8")
+    return text.replace("https://downloads.example", f"http://{SERVER}")
 
 
 def installed_version(machine):
