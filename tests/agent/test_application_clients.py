@@ -1,4 +1,4 @@
-"""Runs the code of docs/clients.md in the real runtimes, under steady requests to three instances of a service.
+"""Runs examples/http-clients in the real runtimes, under steady requests to three instances of a service.
 
 Every request is a POST, which no client library repeats by itself. Suspicions last an hour, so that only
 `failover_time` can take a dead machine out of DNS. The figures that the tests record are those of docs/performance.md."""
@@ -27,7 +27,7 @@ from web_machines import PORT, firewall
 
 pytestmark = pytest.mark.unsanitized
 
-PAGE = (REPOSITORY / "docs/clients.md").read_text("utf-8")
+EXAMPLE = REPOSITORY / "examples/http-clients"
 DRIVERS = Path(__file__).with_name("client_drivers")
 LOCALHOST = "127.0.0.1"
 # The JVM's lookups wait for each other, and would pile up on a busy machine.
@@ -39,9 +39,8 @@ RUNTIMES = ["java", "go", "node", "python"]
 STICKY_CLIENTS = [("go", "default"), ("node", "default"), ("node", "fetch"), ("python", "default")]
 
 
-def block(title):
-    """Returns the code block of the page whose first line is the comment `title`."""
-    return re.search(rf"(?ms)^(?:#|//) {re.escape(title)}\n(.*?)^```", PAGE)[1]
+def read(name):
+    return (EXAMPLE / name).read_text("utf-8")
 
 
 def installed(program):
@@ -49,17 +48,16 @@ def installed(program):
 
 
 def build(runtime, directory, java_edits=()):
-    """Puts the page's code and the driver that calls it into a directory, and returns the command that runs them."""
+    """Puts the example's code and the driver that calls it into a directory, and returns the command that runs them."""
     shutil.copytree(DRIVERS, directory, dirs_exist_ok=True)
-    for name in ("serf.security", "Services.java", "services.go", "services.mjs", "services.py"):
-        (directory / name).write_text(block(name), "utf-8")
+    shutil.copytree(EXAMPLE, directory, dirs_exist_ok=True)
     if runtime == "java":
         for old, new in java_edits:
             source = (directory / "Services.java").read_text("utf-8")
             assert old in source
             (directory / "Services.java").write_text(source.replace(old, new), "utf-8")
         subprocess.run([installed("javac"), "Services.java", "Driver.java"], cwd=directory, check=True)
-        return [*re.search(r"(?m)^\$ (java .*) -jar app.jar$", PAGE)[1].split(), "-XX:TieredStopAtLevel=1", "Driver"]
+        return [*re.search(r"(?m)^\$ (java .*) -jar app.jar$", read("README.md"))[1].split(), "-XX:TieredStopAtLevel=1", "Driver"]
     if runtime == "go":
         subprocess.run([installed("go"), "build", "-o", "driver", "driver.go", "services.go"], cwd=directory, check=True)
         return ["./driver"]
@@ -180,7 +178,7 @@ def _programs(tmp_path_factory):
 
 @pytest.fixture(name="start")
 def _start(cluster, programs):
-    """Starts a site and a client, which uses the page's code unless `mode` names one of the runtime's own clients."""
+    """Starts a site and a client, which uses the example's code unless `mode` names one of the runtime's own clients."""
     with contextlib.ExitStack() as stack:
         def start(runtime, mode="recipe", path="/", server_settings="", without=None, java_edits=()):
             directory, command = programs(runtime, java_edits)
@@ -311,7 +309,7 @@ def test_a_client_finds_a_service_as_soon_as_it_is_back_in_dns(start, runtime):
 @pytest.mark.parametrize("runtime, mode, without", [*((*each, None) for each in STICKY_CLIENTS),
                                                     ("java", "default", "serf.security")])
 def test_a_client_without_the_settings_stays_on_a_drained_instance(start, runtime, mode, without):
-    """The page says so, and it shows that the other tests can tell the difference."""
+    """The example says so, and it shows that the other tests can tell the difference."""
     site, driver = start(runtime, mode, without=without)
     drained = driver()
     site.drain(drained)
@@ -322,7 +320,7 @@ def test_a_client_without_the_settings_stays_on_a_drained_instance(start, runtim
 @pytest.mark.parametrize("runtime, mode", STICKY_CLIENTS)
 def test_a_default_client_leaves_a_drained_instance_that_limits_the_age_of_connections(start, runtime, mode, record_property):
     """It sends one request at a time, because concurrent ones would replace some connections by chance."""
-    site, driver = start(runtime, mode, server_settings=block("Limit the age of a connection"))
+    site, driver = start(runtime, mode, server_settings=read("keepalive.conf"))
     drained, results = driver(), []
     began = site.drain(drained)
 

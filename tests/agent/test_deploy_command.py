@@ -6,10 +6,9 @@ import subprocess
 
 import pytest
 
-from agents import OURS, SERF, TIMEOUT_S, run, wait_until
+from agents import OURS, REPOSITORY, SERF, TIMEOUT_S, run, wait_until
 from deploy_site import PAUSE, ROLLING, Site
 from large_tags import limit_to_512_bytes
-from manual import code_block
 from previous import previous_release
 from rpc import RpcClient
 
@@ -137,16 +136,20 @@ def test_a_deploy_leaves_no_tag_on_a_hashicorp_agent(cluster):
     assert "Output from a: v2" in sender.cli(*DEPLOY, "v2", program=OURS) and not sender.members()["old"]["tags"]
 
 
-@pytest.mark.parametrize("page, query", [("deploys.md", "deploy-web"), ("maintenance.md", "reboot"),
-                                         *(("databases.md", f"restart-{name}") for name in ("etcd", "redis", "postgres"))])
-def test_the_handlers_of_the_manual_act_only_in_a_rollout(cluster, tmp_path, page, query):
+@pytest.mark.parametrize("example, query", [
+    ("release-scripts/own-handler.json", "deploy-web"), ("rolling-reboot/reboot.json", "reboot"),
+    ("databases/etcd.json", "restart-etcd"), ("databases/redis.json", "restart-redis"),
+    ("databases/patroni.json", "restart-postgres")])
+def test_the_handlers_of_the_examples_act_only_in_a_rollout(cluster, tmp_path, example, query):
+    def read(path):
+        return (REPOSITORY / "examples" / path).read_text("utf-8")
     programs = dict.fromkeys(("serf", "systemctl", "redis-cli"), f"#!/bin/sh\n: >{tmp_path}/acted")
-    for name, text in {**programs, "restart-redis": code_block("databases.md", "sentinel failover")}.items():
+    for name, text in {**programs, "restart-redis": read("databases/restart-redis")}.items():
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o755)
     for name in "timeout", "grep":
         (tmp_path / name).symlink_to(shutil.which(name))
-    handlers = json.loads(code_block(page, f"query:{query}=").replace("/usr/local/bin", str(tmp_path)))["event_handlers"]
+    handlers = json.loads(read(example).replace("/usr/local/bin", str(tmp_path)))["event_handlers"]
     agent = cluster.prepare(OURS, "a", config={"services": {"web": 80}, "event_handlers": handlers, **SENDS_OUTPUT})
     agent.variables = {"PATH": str(tmp_path)}  # The real systemctl is out of reach.
     done = agent.start().run("query", "-service=web", "-until-complete", f"-timeout={TIMEOUT_S}s", query)

@@ -1,4 +1,4 @@
-"""Runs each DNS recipe of the manual with the real program, against a real agent."""
+"""Runs examples/dns, and the load balancers that use DNS, with the real program, against a real agent."""
 
 import collections
 import contextlib
@@ -19,6 +19,7 @@ import pytest
 
 import nginx
 import protocol
+import proxies
 from agents import OURS, REPOSITORY, environment, listening, next_host, wait_until
 from dns_client import TXT, announce, ask
 from name_server import NXDOMAIN, SRV
@@ -26,12 +27,13 @@ from name_server import NXDOMAIN, SRV
 WEB = {"svc:web": "8080:passing"}
 BACKENDS = 100
 LOCALHOST = "127.0.0.1"
+EXAMPLES = {"dnsmasq": "dns/dnsmasq.conf", "unbound": "dns/unbound.conf", "CoreDNS": "dns/Corefile",
+            "systemd-resolved": "dns/resolved.conf", "Prometheus": "dns/prometheus.yml",
+            "HAProxy": "load-balancers/haproxy-dns.cfg", "nginx": "load-balancers/nginx-dns.conf"}
 
 
-def recipe(title):
-    """Returns the code block of the manual whose first line is the comment `title`."""
-    pages = "\n".join((REPOSITORY / "docs" / page).read_text("utf-8") for page in ("dns.md", "haproxy.md", "load-balancers.md"))
-    return re.search(rf"(?ms)^```\w*\n# {title}\n(.*?)^```", pages)[1]
+def recipe(program):
+    return (REPOSITORY / "examples" / EXAMPLES[program]).read_text("utf-8")
 
 
 def installed(program):
@@ -159,7 +161,7 @@ def network_for_resolved(private_network):
 
 
 def start_resolver(program, start, write):
-    """Starts a resolver on port 53 with the manual's configuration, and returns its address once it answers."""
+    """Starts a resolver on port 53 with the example's configuration, and returns its address once it answers."""
     path, host = installed(program.lower()), LOCALHOST
     config = recipe(program).replace("10.0.0.5:", f"{LOCALHOST}:")
     if program == "dnsmasq":
@@ -216,7 +218,7 @@ def test_a_local_resolver_forwards_to_the_agent(agent, resolver):
 
 @pytest.fixture(name="neighbors")
 def _neighbors(agent):
-    """Four instances of `web` in the manual's subnet, in which this machine has an address too."""
+    """Four instances of `web` in the examples' subnet, in which this machine has an address too."""
     subprocess.run(["ip", "-batch", "-"], text=True, check=True,
                    input="link add name lan0 type veth peer name lan1\naddress add 10.0.0.1/24 dev lan0\n"
                          "link set lan0 up\nlink set lan1 up\n")
@@ -303,7 +305,7 @@ class HAProxy:
 def test_haproxy_balances_over_100_backends_and_follows_their_health(agent, backends, start, write, records):
     config = recipe("HAProxy")
     if records == "A":
-        config = re.sub(r"(?m)^ +server-template.*\n", recipe("HAProxy with A records"), config)
+        config = proxies.with_a_records(config)
     haproxy = HAProxy(start, write, config)
     haproxy.wait_servers(backends)
     assert {backend_of_request() for _ in range(2 * BACKENDS)} == set(backends)

@@ -319,11 +319,11 @@ def test_the_manuals_settings_for_tls_reach_an_instance_whose_handshakes_are_slo
     site.stack.callback(server.shutdown)
     site.agent.cli("tags", f"-set=svc:web={PORT}:passing")
 
-    advice = re.search(r"Reach the instances over TLS[^#]*", proxies.read("docs/haproxy.md"))[0]
-    tls, _, no_sni, timeout, retries, closing, no_reuse, reuse = re.findall("`(.*?)`", advice)
+    advice = re.search(r"To reach the instances over TLS:\n(?:#.*\n)+", proxies.read("src/cli/proxy/haproxy.cfg.in"))[0]
+    tls, no_sni, timeout, retries, closing, no_reuse, reuse = re.findall("`(.*?)`", advice)
     site.start_proxies()
     for proxy in site.proxies.values():
-        text = proxy.template.read_text("utf-8")
+        text = proxies.without_comments(proxy.template.read_text("utf-8"))
         for old, new in [("timeout connect 250ms", timeout), ("retries 80", retries), (closing, ""), (no_reuse, reuse),
                          (" check ", f" check {tls.replace('FILE', str(certificate))} ")]:
             assert old in text
@@ -332,5 +332,6 @@ def test_the_manuals_settings_for_tls_reach_an_instance_whose_handshakes_are_slo
             text = text.replace(" ca-file ", f" {no_sni} ca-file ")
         proxy.template.write_text(text, "utf-8")
         proxy.restart_renderer()
-        wait_until(lambda: "ca-file" in proxy.config.read_text("utf-8") and proxy.is_loaded(), "the new template is in effect")
+        wait_until(lambda: str(certificate) in proxy.config.read_text("utf-8") and proxy.is_loaded(),
+                   "the new template is in effect")
     assert answers(site, 3) == site.everywhere({204: 3})

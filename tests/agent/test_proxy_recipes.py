@@ -1,4 +1,4 @@
-"""Holds every proxy recipe of the manual to the promise of docs/load-balancers.md, with the real proxy. Rollouts are in
+"""Holds every file of examples/load-balancers to the promise of its README, with the real proxy. Rollouts are in
 test_proxy_recipe_rollouts.py. The files test_proxy_events.py, test_proxy_http.py and test_proxy_tcp.py have the further
 promises of `serf setup proxy`.
 
@@ -128,16 +128,14 @@ def test_no_request_fails_while_the_listen_queues_are_full(site):
             dict.fromkeys(site.proxies, (200, "100000"))
 
 
-@pytest.mark.parametrize("recipe", [each for each in proxies.recipes() if each.program != "haproxy"],
-                         ids=lambda recipe: recipe.name)
-def test_a_recipe_has_the_settings_that_the_manual_explains(recipe):
+@pytest.mark.parametrize("name, settings", [
+    ("nginx-dns.conf", ["proxy_connect_timeout 250ms;", "error_page 504 = @patient;"]),
+    ("upstream.conf.tmpl", ["proxy_connect_timeout 250ms;", "error_page 504 = @patient;", "keepalive_requests 1;",
+                            "max_fails=0;", "keepalive_timeout 0;"]),
+    ("traefik.yml.tmpl", ["{dialTimeout: 50ms}", "{attempts: 400}", "maxIdleConnsPerHost: -1\n"])])
+def test_a_recipe_has_the_settings_that_keep_a_failover_short(name, settings):
     """This covers the values that affect only how long a request takes."""
-    section = re.search(rf"(?ims)^### Settings for {recipe.program}\n(.*?)^#", proxies.read("docs/load-balancers.md"))[1]
-    other_kind = "DNS only" if recipe.is_template else "template only"
-    settings = [setting for cell in re.findall(r"(?m)^\| (`.*?) \|", section) if other_kind not in cell
-                for setting in re.findall(r"`(.+?)`", cell)]
-    assert settings
-    assert not [setting for setting in settings if not re.search(rf"{re.escape(setting)}(?!\w)", recipe.text)]
+    assert not [setting for setting in settings if setting not in proxies.without_comments(proxies.example(name))]
 
 
 @pytest.mark.parametrize("recipe", [each for each in proxies.recipes() if each.program == "haproxy" and each.text],

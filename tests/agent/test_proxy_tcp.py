@@ -168,9 +168,10 @@ def test_a_connection_ends_only_when_its_machine_dies_and_the_next_one_reaches_a
 
 
 @pytest.mark.slow
-def test_the_manuals_libpq_settings_end_a_direct_connection_to_a_dead_machine(site):
+def test_the_examples_libpq_settings_end_a_direct_connection_to_a_dead_machine(site):
     server = PostgreSQL(site)
-    clients = server.connect(PORT, server.host, re.search("tcp_user_timeout=.*", proxies.read("docs/clients.md"))[0])
+    settings = proxies.without_comments(proxies.read("examples/http-clients/libpq.conf")).split()
+    clients = server.connect(PORT, server.host, " ".join(settings))
     with dead(server):
         check_all_end(server, clients)
 

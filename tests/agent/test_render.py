@@ -1,4 +1,4 @@
-"""`serf render` keeps a file in sync with the member list. The examples of the manual are tried with the real
+"""`serf render` keeps a file in sync with the member list. The example templates are tried with the real
 programs that read them."""
 
 import http.server
@@ -18,11 +18,10 @@ from agents import (BOTH, OURS, REPOSITORY, SERF, TIMEOUT_S, environment, listen
                     wait_until)
 from nginx import without_privileges
 from prometheus_server import PrometheusServer
+from proxies import nginx_check
 
-EXAMPLES = dict(re.findall(r"(?ms)^`([\w.-]+\.tmpl)`:\n\n```\n(.*?)^```$",
-                           "".join((REPOSITORY / "docs" / page).read_text("utf-8")
-                                   for page in ("render.md", "load-balancers.md"))))
-EXAMPLES["haproxy.cfg.tmpl"] = (REPOSITORY / "examples/haproxy.cfg.tmpl").read_text("utf-8")
+EXAMPLES = {path.name: path.read_text("utf-8") for directory in ("", "render/", "load-balancers/")
+            for path in REPOSITORY.glob(f"examples/{directory}*.tmpl")}
 
 WEB = "-tag=svc:web=80:passing"
 EVIL = 'a","b":"\\\n'
@@ -193,13 +192,9 @@ def test_haproxy_accepts_its_example(hostile, tmp_path):
 
 
 def test_nginx_accepts_its_example_and_never_gets_an_invalid_file(hostile, tmp_path):
-    """Uses the check command from the manual."""
     if not shutil.which("nginx"):
         pytest.skip("nginx is not installed")
-    page = (REPOSITORY / "docs/load-balancers.md").read_text("utf-8")
-    check = re.search("-check='(echo .*nginx.*)'", page)[1].replace("/run/", f"{tmp_path}/")
-    check = check.replace("events {}", f"pid {tmp_path}/pid; error_log {tmp_path}/log; events {{}}")
-    check = without_privileges(check, tmp_path)
+    check = nginx_check(tmp_path)
     path = render_once(hostile, tmp_path, "upstream.conf", f"-check={check}")
     good = path.read_text("utf-8")
     assert f"server {hostile.host}:80 " in good

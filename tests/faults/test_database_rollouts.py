@@ -1,6 +1,6 @@
-"""Follows the recipes for databases in docs/databases.md with real etcd, Redis and Patroni, while a client keeps writing.
+"""Runs examples/databases with real etcd, Redis and Patroni, while a client keeps writing.
 
-The agents' configuration, the handlers and the commands come from that page. The test stands in for systemd, and keeps
+The agents' configuration, the handlers and the commands come from there. The test stands in for systemd, and keeps
 each server down until the client has written without it, so a restart that stops the database cannot go unnoticed."""
 
 import base64
@@ -19,12 +19,13 @@ import urllib.request
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, environment, timeout_after, wait_until
+from agents import OURS, REPOSITORY, TIMEOUT_S, environment, timeout_after, wait_until
 from dns_client import ask
 from manual import code_block
 
 pytestmark = pytest.mark.slow
 
+EXAMPLE = REPOSITORY / "examples/databases"
 NAMES = ("db-1", "db-2", "db-3")
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 ROLLOUT_S = 120  # the drains and verifications, or the minute that a handler waits for a broken release
@@ -37,7 +38,7 @@ while [ -e "{directory}/$SERF_SELF_NAME.restart" ]; do sleep 0.1; done
 
 class Database:
     def recipe(self):
-        return code_block("databases.md", f"query:{self.query}=")
+        return (EXAMPLE / self.settings).read_text("utf-8")
 
     def broken_command(self, site, machine):
         return [*self.command(site, machine), "--no-such-option"]
@@ -45,6 +46,7 @@ class Database:
 
 class Etcd(Database):
     program, unit, service, query = "etcd", "etcd", "etcd", "restart-etcd"
+    settings = "etcd.json"
 
     @staticmethod
     def install(site):
@@ -73,10 +75,11 @@ class Etcd(Database):
 
 class Redis(Database):
     program, unit, service, query = "redis-server", "redis-server", "primary", "restart-redis"
+    settings = "redis.json"
 
     def install(self, site):
         primary, *replicas = site.machines.values()
-        site.write_program("restart-redis", code_block("databases.md", "sentinel failover"))
+        site.write_program("restart-redis", (EXAMPLE / "restart-redis").read_text("utf-8"))
         for machine in primary, *replicas:
             role = "" if machine is primary else f"replicaof {primary.host} 6379\n"
             (site.directory / f"{machine.name}.conf").write_text(f"protected-mode no\ndbfilename {machine.name}.rdb\n{role}")
@@ -112,9 +115,7 @@ class Redis(Database):
 class Patroni(Database):
     """Its broken release starts and passes /health, but cannot replicate."""
     program, unit, service, query = "patroni", "patroni", "primary", "restart-postgres"
-
-    def recipe(self):
-        return json.dumps({**json.loads(code_block("databases.md", "8008/primary")), **json.loads(super().recipe())})
+    settings = "patroni.json"
 
     def install(self, site):
         self.directory = site.cleanup.enter_context(tempfile.TemporaryDirectory())
@@ -253,11 +254,11 @@ class Site:
             request.unlink()
 
     def roll(self):
-        """Types the page's command. Returns its status, the servers that it restarted, and its output."""
-        command = code_block("databases.md", f" {self.database.query}\n").removeprefix("$ ")
+        """Types the README's command. Returns its status, the servers that it restarted, and its output."""
+        command = code_block("../examples/databases/README.md", f" {self.database.query}\n").removeprefix("$ ")
         output, self.restarts = self.directory / "rollout.log", []
         with open(output, "wb") as log:
-            shell = subprocess.Popen([*self.sender.launcher, "sh", "-c", command], stdout=log, stderr=log,
+            shell = subprocess.Popen([*self.sender.launcher, "sh", "-c", command], stdout=log, stderr=log, cwd=EXAMPLE,
                                      env=environment(PATH=self.path))
 
         def has_ended():

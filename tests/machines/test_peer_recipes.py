@@ -1,17 +1,18 @@
-"""Follows docs/peers.md with Debian's etcd and NATS, on machines under systemd whose agents are set up as in
+"""Runs examples/peers with Debian's etcd and NATS, on machines under systemd whose agents are set up as in
 docs/production.md."""
 
 import json
 import re
+import shutil
 import socket
 import urllib.request
 
 import pytest
 
-from agents import listening, wait_until
+from agents import REPOSITORY, listening, wait_until
 from dns_client import ask
-from machine import booted
-from manual import code_block, sections
+from machine import USER, booted
+from manual import code_block
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
@@ -44,21 +45,18 @@ def print_journals(machines):
             print(machine.run("sudo journalctl --no-pager --lines=60 --unit=etcd --unit=nats-server").stdout)
 
 
-def follow(machine, heading, unit):
-    text = sections("peers.md")[heading]
-    machine.write(f"/etc/serf/{unit}.json", re.search(r"(?ms)^```json\n(.*?)^```", text)[1])
-    for path, content in re.findall(r"(?ms)^`(/[\w./-]+)`:\n\n```\n(.*?)^```$", text):
-        machine.write(path, content)
-    machine.must(f"sudo systemctl reload serf && sudo mkdir /etc/systemd/system/{unit}.service.d")
-    machine.write(f"/etc/systemd/system/{unit}.service.d/override.conf", re.search(r"(?ms)^```ini\n(.*?)^```", text)[1])
-    machine.must(f"sudo systemctl daemon-reload && sudo systemctl restart --no-block {unit}")
+def follow(machine, unit):
+    """Types the README's commands for a unit, in a copy of the example."""
+    shutil.copytree(REPOSITORY / "examples/peers", machine.root / "home" / USER, dirs_exist_ok=True)
+    machine.must(code_block("../examples/peers/README.md", f"--no-block {unit}\n").replace("$ ", ""))
 
 
 def render_hosts_file(machine):
-    command = re.search(r"`(serf render .*?)`", sections("render.md")["Hosts file"])[1]
-    machine.write("/etc/hosts.tmpl", code_block("render.md", "localhost"))
+    example = REPOSITORY / "examples/render"
+    command = code_block("../examples/render/README.md", "/etc/hosts").removeprefix("$ ").strip()
+    machine.write("/etc/hosts.tmpl", (example / "hosts.tmpl").read_text("utf-8"))
     machine.write("/etc/systemd/system/serf-render.service",
-                  re.sub(r"serf render (.*\\\n)*.*", command, code_block("render.md", "ExecStart")))
+                  re.sub(r"serf render (.*\\\n)*.*", command, (example / "serf-render.service").read_text("utf-8")))
     machine.must("sudo systemctl enable --now serf-render")
 
 
@@ -116,7 +114,7 @@ def test_etcd_forms_one_cluster_and_restarts_while_a_machine_is_down(machines):
         render_hosts_file(machine)
         machine.must("sudo apt install -y etcd-server && sudo systemctl stop etcd && sudo rm -r /var/lib/etcd/default")
         machine.write("/etc/default/etcd", defaults)
-        follow(machine, "etcd", "etcd")
+        follow(machine, "etcd")
 
     # Keys and values are in base64, in which any four letters are valid.
     def write(machine, value):
@@ -148,7 +146,7 @@ def nats_request(machine, subject, payload):
 def test_nats_forms_one_cluster_and_restarts_while_a_machine_is_down(machines):
     def set_up(machine):
         machine.must("sudo apt install -y nats-server")
-        follow(machine, "NATS", "nats-server")
+        follow(machine, "nats-server")
 
     stream = json.dumps({"name": "test", "subjects": ["value.*"], "num_replicas": 3})
 

@@ -1,16 +1,17 @@
-"""Follows docs/public-site.md with Debian's Caddy and keepalived. The only ACME server is Debian's pebble, on
+"""Runs examples/caddy with Debian's Caddy and keepalived. The only ACME server is Debian's pebble, on
 one of the machines, and it validates each challenge for real. The tests build on each other."""
 
 import contextlib
 import http.client
 import json
+import shutil
 import socket
 import ssl
 
 import pytest
 
 from agents import REPOSITORY, timeout_after
-from machine import booted, on_each
+from machine import USER, booted, on_each
 from manual import code_block
 from proxy_machines import DAY_S, wait_status
 from setup_steps import form_cluster
@@ -19,10 +20,11 @@ from walkthrough import ADDRESSES, Site, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded_in_test_all, pytest.mark.slow]
 
-PAGE = "public-site.md"
+EXAMPLE = REPOSITORY / "examples/caddy"
+PAGE = "../examples/caddy/README.md"
 SITES = {"portal.example": "customer-portal", "staging.portal.example": "customer-portal-staging",
          "billing.example": "billing-api"}
-BLOCKS = code_block(PAGE, "billing.example {")
+BLOCKS = (EXAMPLE / "Caddyfile").read_text("utf-8")
 RELEASE, CANDIDATE = "3f9c2ab07d1e4c55a8b6f0e2d94c71b3a5e80f16", "b41d7e09c3a85f62e1d0974ab6c2f38d5e7a1c04"
 SERVER = "web_server.py"
 FLOATING = "10.0.0.100"
@@ -65,12 +67,17 @@ def add_applications(site, machine):
 
 def set_up_site(site, machine, extra=""):
     """Caddy never sees a host name without the line that keeps it from the public CAs."""
-    text = passage(PAGE, "Start the proxies and Caddy").replace("lb-1", machine.name)
-    assert BLOCKS in text
-    site.follow(text.replace(BLOCKS, ONLY_PEBBLE + BLOCKS + extra))
+    machine.write(f"/home/{USER}/Caddyfile", ONLY_PEBBLE + BLOCKS + extra)
+    site.follow(passage(PAGE, "Start the proxies and Caddy").replace("lb-1", machine.name))
     for name in SITES:
         machine.wait(f"curl -fsS --resolve {name}:443:127.0.0.1 https://{name}/ || "
                      "! sudo journalctl -u caddy -o cat -n 8", timeout_after(60))
+
+
+def uncommented(directive):
+    """Returns the Caddyfile with one of its optional lines in effect."""
+    assert BLOCKS.count(f"# {directive}") == 1
+    return BLOCKS.replace(f"# {directive}", directive)
 
 
 def configure_caddy(machine, text):
@@ -86,6 +93,9 @@ def site(tmp_path_factory, private_network):
         on_each(machines, lambda machine: machine.must(
             f"sudo apt install -y ./cserf_*.deb openssl {'python3' if machine in site.webs else 'haproxy'}"))
         form_cluster(*machines)
+        for machine in site.lb, site.standby:
+            shutil.copytree(EXAMPLE, machine.root / "home" / USER, dirs_exist_ok=True)
+            machine.must("sudo sed -i s/eth0/host0/ keepalived.conf")
         on_each(site.webs, lambda web: add_applications(site, web))
         start_pebble(site)
         point_names(site, site.lb.address)
@@ -132,6 +142,13 @@ def test_staging_is_deployed_without_production(site):
         assert site.visitor.must(f"curl -f 'https://{name}/#[1-4]'").count(version) == 4
 
 
+def test_one_path_can_lead_to_another_service(site):
+    configure_caddy(site.lb, uncommented("reverse_proxy /billing"))
+    site.visitor.must("curl -f https://portal.example/billing/invoices")
+    configure_caddy(site.lb, BLOCKS)
+    assert "GET /billing/invoices\n" in "".join(web.run("cat /srv/billing-api.log").stdout for web in site.webs)
+
+
 def test_caddy_returns_after_a_crash(site):
     process = site.lb.must("systemctl show -P MainPID caddy")
     site.lb.must(f"sudo kill -KILL {process}")
@@ -176,7 +193,7 @@ def test_the_status_names_a_site_whose_page_fails_on_one_of_two_healthy_instance
 
 
 def test_a_maintenance_page_replaces_one_site_and_raises_no_alarm(site):
-    site.lb.write(CADDYFILE, ONLY_PEBBLE + code_block(PAGE, "respond") + BLOCKS.partition("}\n")[2])
+    site.lb.write(CADDYFILE, ONLY_PEBBLE + uncommented("respond"))
     site.lb.must("sudo journalctl --cursor-file=cursor -n 1")
     site.type(site.lb, code_block(PAGE, "maint -enable"))
     for flags in ("", "-d order=1"):
@@ -199,10 +216,10 @@ def test_the_shutdown_of_the_only_proxy_is_urgent_until_the_sites_are_back(site)
 
 def test_only_the_cdn_can_name_the_visitor(site):
     """web-1 stands in for the CDN."""
-    command, sites = (code_block(PAGE, word).replace("198.51.100.0/24", "10.0.0.2/32")
-                      for word in ("-trust=127.0.0.1,", "trusted_proxies"))
-    site.type(site.lb, command)
-    configure_caddy(site.lb, sites)
+    commands, sites = (text.replace("198.51.100.0/24", "10.0.0.2/32")
+                       for text in (code_block(PAGE, "-trust=127.0.0.1,"), uncommented("trusted_proxies")))
+    site.lb.write(CADDYFILE, ONLY_PEBBLE + sites)
+    site.type(site.lb, commands)
     for machine, address in zip(site.webs, ("192.0.2.7", "10.0.0.3")):
         assert f"x-forwarded-for: {address}\n" in machine.must(
             "curl -f --resolve portal.example:443:10.0.0.1 "
@@ -213,8 +230,8 @@ def test_the_standby_gets_certificates_and_takes_over_from_a_broken_proxy_or_a_d
     def wait_served_by(machine):
         machine.wait(f"ip address | grep {FLOATING}", timeout_after(10))
         site.visitor.wait("curl -f -m 2 https://portal.example/ && curl -f -m 2 https://billing.example/")
-    challenges = code_block(PAGE, "@challenge")
-    site.follow(passage(PAGE, "Two machines").partition("The script moves")[0].replace("eth0", "host0"))
+    challenges = (EXAMPLE / "challenges.caddy").read_text("utf-8")
+    site.follow(passage(PAGE, "Two machines"))
     point_names(site, FLOATING)
     configure_caddy(site.lb, BLOCKS + challenges.replace("PEER", site.standby.address))
     wait_served_by(site.lb)

@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from agents import wait_until
+from agents import REPOSITORY, wait_until
 from machine import booted
 from manual import code_block
 
@@ -99,7 +99,8 @@ def test_a_rotated_key_and_tags_survive_a_restart(machines):
 
 def test_the_documented_drop_in_still_allows_port_53(machines):
     sandboxed, _ = machines
-    sandboxed.write("/etc/systemd/system/serf.service.d/dns.conf", code_block("dns.md", "AmbientCapabilities"))
+    sandboxed.write("/etc/systemd/system/serf.service.d/dns.conf",
+                    (REPOSITORY / "examples/dns/port-53.conf").read_text("utf-8"))
     sandboxed.write("/etc/serf/dns.json", '{"dns_addr": "127.0.0.1:53"}')
     sandboxed.must("sudo systemctl daemon-reload && sudo systemctl restart serf")
     sandboxed.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")

@@ -8,10 +8,9 @@ import time
 
 import pytest
 
-from agents import timeout_after, wait_until
+from agents import REPOSITORY, timeout_after, wait_until
 from drain_lags import DRAIN_S, cpu_seconds, following_proxies, reloads_since
 from machine import booted, on_each
-from manual import code_block
 from many_sites import JOBS, SITES, TAGS, commit
 from proxy_machines import wait_status
 from setup_steps import form_cluster, set_up
@@ -63,7 +62,7 @@ def add_proxies(machine):
         set_up(machine, f"proxy -listen=127.0.0.1:{port} -trust=127.0.0.1 {name}")
         routes += f"reverse_proxy /{name} 127.0.0.1:{port}\n"
     machine.write("/etc/caddy/Caddyfile", f"{{\nauto_https off\n}}\n:443 {{\ntls /etc/caddy/cert /etc/caddy/key\n{routes}}}\n")
-    machine.write("/usr/local/bin/check-site", code_block("public-site.md", "Usage: check-site"))
+    machine.write("/usr/local/bin/check-site", (REPOSITORY / "examples/caddy/check-site").read_text("utf-8"))
     machine.write("/etc/serf/caddy.json", json.dumps({"tags": TAGS, "services": {"caddy": {
         "checks": {name: f"check-site web.example /{name}" for name in SITES}}}}))
     machine.must("sudo sh -e", f"""cd /etc/caddy

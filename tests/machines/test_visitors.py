@@ -14,7 +14,6 @@ import pytest
 
 from agents import timeout_after, wait_until
 from machine import SERVER_TAR, booted
-from manual import sections
 from proxy_machines import write_certificate
 from steady_requests import HttpClient
 from walkthrough import ADDRESSES, Site
@@ -106,9 +105,7 @@ ROWS = {
 def site(tmp_path_factory, private_network):
     with booted(ADDRESSES, tmp_path_factory.mktemp("machines"), SERVER_TAR) as machines:
         site = Site(machines)
-        *steps, application = sections("production.md").values()
-        for text in (application, *steps):
-            site.follow(text)
+        site.follow_walkthrough()
         site.lb.must("sudo apt install -y gunicorn")
         for web in site.webs:
             web.must("sudo apt install -y nftables")

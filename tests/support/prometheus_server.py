@@ -1,4 +1,4 @@
-"""A real Prometheus with the shipped alert rules, which finds the agents through the template in docs/render.md.
+"""A real Prometheus with the shipped alert rules, which finds the agents through the template in examples/render.
 
 So that a test takes a minute instead of a quarter of an hour, alerts that wait for minutes wait for HOLD_SECONDS here,
 and windows of two minutes last WINDOW_SECONDS. tests/manifests/test_alerts.py checks the real durations."""
@@ -20,13 +20,12 @@ SETTLE_SECONDS = 30 + 10
 
 class PrometheusServer:
     def __init__(self, directory, agent, targets="serf.json"):
-        """`serf render` runs on the machine of `agent`, with the manual's template for the file `targets`."""
+        """`serf render` runs on the machine of `agent`, with the example template for the file `targets`."""
         self.directory, self.address = directory, f"127.0.0.1:{next_port()}"
-        page = (REPOSITORY / "docs/render.md").read_text("utf-8")
         rules = (REPOSITORY / "packaging/serf.rules.yml").read_text("utf-8")
         rules = re.sub(r"(\[|offset )2m", rf"\g<1>{WINDOW_SECONDS}s", rules)
         files = {
-            f"{targets}.tmpl": re.search(rf"(?ms)^`{targets}.tmpl`:\n\n```\n(.*?)^```$", page)[1],
+            f"{targets}.tmpl": (REPOSITORY / f"examples/render/{targets}.tmpl").read_text("utf-8"),
             "serf.rules.yml": re.sub(r"for: \d+[mh]", f"for: {HOLD_SECONDS}s", rules),
             "prometheus.yml": json.dumps({
                 "global": {"scrape_interval": "2s", "evaluation_interval": "2s"}, "rule_files": ["serf.rules.yml"],

@@ -1,5 +1,5 @@
-"""Runs the real HAProxy, nginx and Traefik with the template of `serf setup proxy` and the recipes of the manual, for the
-tests and the benchmark.
+"""Runs the real HAProxy, nginx and Traefik with the template of `serf setup proxy` and those of examples/load-balancers, for
+the tests and the benchmark.
 
 Only addresses and paths are replaced, so that several proxies can run side by side."""
 
@@ -38,11 +38,19 @@ def read(path: str) -> str:
     return (REPOSITORY / path).read_text("utf-8")
 
 
-def block(page: str, after: str) -> str:
-    """Returns the rest of the code block of a page that begins with, or follows, the pattern `after`."""
-    found = re.search(rf"(?ms){after}\n(?:\n```\n)?(.*?)^```", read(f"docs/{page}"))
-    assert found, f"{page} has no block after {after}"
-    return found[1]
+def example(name: str) -> str:
+    return read(f"examples/load-balancers/{name}")
+
+
+def with_a_records(config: str) -> str:
+    """Replaces the servers of haproxy-dns.cfg with the line that it has commented out."""
+    edited, count = re.subn(r"(?ms)^ +server-template .*# (?=server-template)", "    ", config)
+    assert count == 1
+    return edited
+
+
+def without_comments(config: str) -> str:
+    return re.sub(r"(?m)^ *#.*\n", "", config)
 
 
 def shipped(*flags: str) -> list[Recipe]:
@@ -54,16 +62,15 @@ def shipped(*flags: str) -> list[Recipe]:
 
 
 def recipes() -> list[Recipe]:
-    srv = block("haproxy.md", "^```haproxy\n# HAProxy")
+    srv = example("haproxy-dns.cfg")
     return [
         Recipe("HAProxy with DNS", "haproxy", srv),
-        Recipe("HAProxy with A records", "haproxy",
-               re.sub(r"(?m)^ +server-template.*\n", block("haproxy.md", "^# HAProxy with A records"), srv)),
+        Recipe("HAProxy with A records", "haproxy", with_a_records(srv)),
         Recipe("HAProxy with a template", "haproxy", "", setup_flags=()),
         Recipe("HAProxy of the Compose example", "haproxy", read("examples/haproxy.cfg.tmpl")),
-        Recipe("nginx with DNS", "nginx", block("load-balancers.md", "^# nginx")),
-        Recipe("nginx with a template", "nginx", block("load-balancers.md", "^`upstream.conf.tmpl`:")),
-        Recipe("Traefik with a template", "traefik", block("load-balancers.md", "^`traefik.yml.tmpl`:")),
+        Recipe("nginx with DNS", "nginx", example("nginx-dns.conf")),
+        Recipe("nginx with a template", "nginx", example("upstream.conf.tmpl")),
+        Recipe("Traefik with a template", "traefik", example("traefik.yml.tmpl")),
     ]
 
 
@@ -72,10 +79,9 @@ def find(program: str) -> str | None:
 
 
 def nginx_check(directory: Path) -> str:
-    """Returns the manual's -check command for nginx, with its files in `directory`."""
-    found = re.search(r"-check='(echo .*nginx.*)'", read("docs/load-balancers.md"))
-    assert found
-    check = found[1].replace("/run/", f"{directory}/").replace("nginx -t", f"{find('nginx')} -t")
+    """Returns the example's -check command for nginx, with its files in `directory`."""
+    script = without_comments(example("check-nginx")).strip()
+    check = script.replace("/run/", f"{directory}/").replace("nginx -t", f"{find('nginx')} -t")
     return without_privileges(check.replace("events {}", f"pid {directory}/check.pid; error_log stderr; events {{}}"), directory)
 
 
@@ -122,7 +128,7 @@ class Proxy:
             return [program, "-W", "-db", "-f", str(limits), "-f", str(self.config)]
         if self.recipe.program == "traefik":
             return [program, f"--entryPoints.web.address={HOST}:{self.port}", f"--providers.file.directory={self.config.parent}",
-                    *re.findall(r"`(--providers\.\w+=\w+)`", read("docs/load-balancers.md")),
+                    *re.findall(r"--providers\.\w+=\w+", self.recipe.text),
                     "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false"]
         main = self.directory / "nginx.conf"
         paths = " ".join(f"{kind}_temp_path {self.directory}/{kind};" for kind in TEMPORARY_FILES)

@@ -1,5 +1,13 @@
 /* The rules by which `serf render` keeps servers that its agent cannot vouch for (docs/render.md).
  *
+ * A restart changes the usual rules in two ways:
+ *  - The agent has forgotten the members that had left, so a new file could lose the servers that
+ *    fallback= or retained= is meant to keep. While the agent lists no instance of such a service, the
+ *    file is written only if that adds a line, or removes the line of a member that the agent knows.
+ *  - A machine that boots alone should serve its own instances without waiting for its peers. Except
+ *    with -once, the file is then written if it lists no member, or if it lacks this machine, which has
+ *    a healthy instance of every service in the template.
+ *
  * The file is the only memory that survives a restart of both the agent and the command, so the rules
  * compare its text with what the template gives now. They do no I/O. */
 #ifndef CLI_KEPT_SERVERS_H

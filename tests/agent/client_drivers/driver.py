@@ -8,7 +8,7 @@ import threading
 import requests
 
 MODE, URL = sys.argv[1:]
-services = importlib.import_module("services")  # the manual's block, which the test saves beside this file
+services = importlib.import_module("services")  # the example, which the test copies beside this file
 session = requests.Session()
 
 

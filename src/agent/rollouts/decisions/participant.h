@@ -19,7 +19,16 @@
  * machine that boots alone would never serve. */
 #define RELEASE_JOIN_WAIT_NS (10 * NANOSECONDS_PER_S)
 
-/* How specifically the scripts, and the clients of RPC and the HTTP API, have selected a query. */
+/* How specifically the scripts, and the clients of RPC and the HTTP API, have selected a query.
+ * The first of these that a machine has decides its turn:
+ *
+ *   1. Scripts that name the query. All of them must succeed.
+ *   2. A client that subscribes to the query by name. It must respond.
+ *   3. Scripts for all queries or all events. All of them must succeed.
+ *   4. A client that subscribes to all queries. It must respond.
+ *
+ * The other scripts still run, but their output and status are ignored. A deploy accepts only the
+ * first two, or a script that merely logs events would pass for a release script. */
 struct turn_interest {
     enum event_interest scripts, clients;
 };
