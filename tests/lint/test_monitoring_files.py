@@ -38,9 +38,10 @@ def test_a_finding_fires_either_its_own_alert_or_the_general_one():
     assert kinds_in(RULES["SerfFinding"], "!~") == with_own_alert | NEVER_ALERTED
 
 
-def test_every_alert_is_documented():
-    manual = "".join(page.read_text("utf-8") for page in (ROOT / "docs").glob("*.md"))
-    assert len(RULES) > 10 and not [name for name in RULES if f"| `{name}` |" not in manual]
+def test_every_alert_is_documented_with_its_severity():
+    rows = re.findall(r"(?m)^\| `(critical|warning)` \|(.*)", (ROOT / "docs/monitoring.md").read_text("utf-8"))
+    documented = {name: severity for severity, row in rows for name in re.findall(r"`(Serf\w+)`", row)}
+    assert len(RULES) > 10 and documented == {name: re.search(r"severity: (\w+)", text)[1] for name, text in RULES.items()}
 
 
 def test_every_metric_that_they_use_is_documented():

@@ -45,7 +45,7 @@ def test_the_api_guide_reaches_the_socket(machine):
 
 
 def test_a_check_can_be_changed_in_the_file_that_the_guide_names(machine):
-    check = json.loads("{" + code_block("failure-detection.md", "failure_threshold") + "}")
+    check = {"check": {"url": "http://127.0.0.1:8000/", "interval": "1s", "timeout": "4s", "failure_threshold": 1}}
     machine.write("/etc/serf/service-web.json", json.dumps({"services": {"web": {"port": 8080, **check}}}))
     machine.must("sudo systemctl reload serf")
     machine.wait("sudo serf services -all web | grep failing")

@@ -47,7 +47,9 @@ def site(tmp_path_factory, private_network):
             web.write("/etc/serf/local.json", '{"tags": {"zone": "a"}}')
         site.follow(passage("http-api.md", "Give an application access"), site.webs)
         site.follow(passage("jobs.md", "Run a job on one machine"), site.webs)
-        site.follow(passage("monitoring.md", "Set up alerts"), machines)
+        for machine in machines:
+            copy_example(machine, "prometheus")
+        site.follow(passage("../examples/prometheus/README.md", "Set up alerts"))
         yield site
 
 

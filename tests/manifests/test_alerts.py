@@ -12,6 +12,7 @@ from alert_rules import RULES, complaint_of_promtool
 from manifests import DIRECTORY
 
 PLAIN_RULES = DIRECTORY.parent / "packaging/serf.rules.yml"
+OPTIONAL_RULES = DIRECTORY.parent / "examples/prometheus/optional.rules.yml"
 PODS = ("serf-0", "serf-1", "serf-2")
 FAMILIES = ("10.0.0", "[fd00::1]")
 
@@ -367,21 +368,16 @@ def test_every_alert_waits_longer_than_its_window():
 
 @pytest.mark.parametrize("up, expected", [("1x30", []), ("1x9 stale", ['alertname="SerfClusterMissing"'])],
                          ids=["running", "removed"])
-def test_the_documented_rule_reports_a_cluster_that_must_exist(tmp_path, up, expected):
-    page = (DIRECTORY.parent / "docs/monitoring.md").read_text("utf-8")
-    rules = tmp_path / "required.yaml"
-    rules.write_text(re.search(r"(?s)```yaml\n(groups:\n.*?)```", page)[1], "utf-8")
-    check_alerts(tmp_path, on_all_pods("up", up), expected, rules=rules)
+def test_the_optional_rule_reports_a_cluster_that_must_exist(tmp_path, up, expected):
+    check_alerts(tmp_path, on_all_pods("up", up), expected, rules=OPTIONAL_RULES)
 
 
 @pytest.mark.parametrize("maintenance, expected", [("0x10 1x290", ['alertname="SerfMaintenanceForgotten"']),
                                                    ("0x10 1x200 0x90", []), ("_x280 1x20", [])],
                          ids=["forgotten", "ended", "new member"])
-def test_the_documented_rule_reports_only_a_long_maintenance(tmp_path, maintenance, expected):
-    page = (DIRECTORY.parent / "docs/monitoring.md").read_text("utf-8")
-    rules = tmp_path / "maintenance.yaml"
-    rules.write_text(re.search(r"(?s)```yaml\n(groups:\n  - name: serf-maintenance.*?)```", page)[1], "utf-8")
-    check_alerts(tmp_path, on_all_pods("serf_maintenance", maintenance), expected, minute=300, during="5h", rules=rules)
+def test_the_optional_rule_reports_only_a_long_maintenance(tmp_path, maintenance, expected):
+    inputs = on_all_pods("up", "1x300") + on_all_pods("serf_maintenance", maintenance)
+    check_alerts(tmp_path, inputs, expected, minute=300, during="5h", rules=OPTIONAL_RULES)
 
 
 @pytest.mark.parametrize("kind", ["proxy-failing", "proxy-blocked", "proxy-empty", "proxy-stale", "certificate-expired"])
