@@ -24,7 +24,7 @@ static const char help[] =
     "\n"
     "Options:\n"
     "\n" AGENT_TIMEOUT_HELP
-    "  -alive=1                  Run only while this many members are reachable,\n"
+    "  -alive=1                  Run only while this many members grant a lease,\n"
     "                            including this one.\n"
     "  -delay=2s                 How long a new runner waits before it starts.\n"
     "  -format=text              Output format: text or json.\n"
