@@ -1,5 +1,22 @@
 #!/bin/bash
 # A cache that follows its cluster. Type `store KEY` or `invalidate KEY`. See docs/http-api.md.
+#
+# An agent can accept an invalidation, and crash before it has sent it. The other members cannot know that they have
+# missed it, so only the sender can repair that. A sender must therefore watch its agent, even without a cache of its own:
+#
+# - If the agent has not answered 204, keep the invalidation, and send it again.
+# - If too many invalidations are waiting, or a key is too long for an event, send an empty payload instead, which
+#   clears the whole cache.
+# - If member_list is not "usable", or after a reset whose reason is neither "missed" nor "dropped", the agent may have
+#   lost events that it had accepted. Send an empty payload as soon as the list is usable. A process that has never sent
+#   an invalidation can skip this.
+#
+# A receiver follows three rules:
+#
+# 1. Clear the cache at every reset, because you may have missed an invalidation.
+# 2. Cache nothing while your watch is down, or while member_list is not "usable".
+# 3. Do not store a value if an invalidation or a reset has arrived since you began to load it. The value may be the
+#    old one, and no later event would remove it.
 state=$(mktemp -d) # shared with the watcher: the cache, and the flags usable, has-sent and must-clear
 cache=$state/cache
 mkdir "$cache"

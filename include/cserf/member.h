@@ -26,6 +26,12 @@
  * there does not affect the parent, and neither does cserf_member_leave, which returns CSERF_CLOSED.
  * All this also holds for a child that is forked in a callback, which need not return from it.
  *
+ * Outages: cserf_config_on_dropped says when to discard stale state, cserf_config_on_gap reports
+ * missed events, and cserf_config_on_reachability names peers to avoid. Do not act as the owner of a
+ * key while cserf_member_list_state says that the member is isolated. If the member's descriptor and
+ * a client's socket are both readable, dispatch first. After a pause, your program then learns that
+ * it was dropped before it serves stale data.
+ *
  * The library installs no signal handlers, and changes nothing in the process except its own
  * descriptors. Only cserf_member_free can block, and only with a snapshot. It prints a message and
  * aborts only if one of its own assertions fails, which is a bug in the library. */
@@ -259,7 +265,9 @@ CSERF_API uint64_t cserf_member_query(struct cserf_member *member, const char *n
                                       cserf_answer_callback *callback, void *context,
                                       struct cserf_error *error);
 
-/* Stops the callbacks of a query. The ID of a query that has already finished is ignored. */
+/* Stops the callbacks of a query. Call it once a query is answered, because the query otherwise stays
+ * open until its timeout, and only 1,024 can be open. The ID of a query that has already finished is
+ * ignored. */
 CSERF_API void cserf_member_query_cancel(struct cserf_member *member, uint64_t query);
 
 /* Installs, uses, removes or lists keys on all members, including this one, which must already have

@@ -15,6 +15,13 @@
  * first waits three seconds, so that an agent that wakes from a hang, and shows its old mark for a
  * moment, does not displace its successor.
  *
+ * After a lost agent or machine, the successor starts the stop timeout plus ELECTION_MARGIN_NS after
+ * the failure is detected, and with a quorum, not before the old lease has ended. Agents that have
+ * all just started wait as long after their join, because a client from before a restart may still
+ * be stopping. One that has seen another member's claim, and has not crashed, skips that wait, so a
+ * rolling update has none. In a planned move, the successor starts one message after a drained
+ * sticky runner has stopped, and otherwise up to the delay and a round of gossip later.
+ *
  * This module does no I/O. Times are nanoseconds on the caller's clock. */
 #ifndef ELECTION_ELECTION_H
 #define ELECTION_ELECTION_H

@@ -80,12 +80,13 @@ def test_the_agent_has_the_routes_and_parameters_of_the_description(api):
         assert refused.error == (405, "method-not-allowed") and refused.headers["Allow"] == method
 
 
-def test_the_description_and_the_manual_have_every_error():
+def test_the_description_has_every_error_and_the_manual_only_real_ones():
     source = (REPOSITORY / "src/agent/api/api_error.c").read_text(encoding="utf-8")
     errors = re.findall(r'\{(\d+), "([a-z-]+)"\}', source)
     manual = (REPOSITORY / "docs/http-api.md").read_text(encoding="utf-8")
     assert [code for _, code in errors] == OPENAPI["components"]["schemas"]["Error"]["properties"]["code"]["enum"]
-    assert re.findall(r"^\| (\d{3}) \| `([a-z-]+)` \|", manual, re.M) == errors
+    shown = re.findall(r"^\| (\d{3}) \| `([a-z-]+)` \|", manual, re.M)
+    assert shown and set(shown) <= set(errors)
 
 
 @pytest.mark.parametrize("record", [{"event": "reset"}, {"event": "reset", "reason": "other"}, {"event": "other"},

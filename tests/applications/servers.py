@@ -1,4 +1,4 @@
-"""Sets up the manual's application for each row of its table of servers.
+"""Sets up the application of examples/servers for each server.
 
 A function here writes the application, and returns its command. The application gets a callback that fails at every
 invalidation."""
@@ -12,10 +12,8 @@ import pytest
 
 from agents import REPOSITORY, environment
 from deployment import GUNICORN, UVICORN, replaced
-from manual import code_block
 from node_packages import NODE_MODULES, link_node_packages, require_node_packages
 
-PAGE = "client-libraries.md"
 EXAMPLES = REPOSITORY / "examples/servers"
 BAD_CALLBACK = 'cluster.subscribe("invalidate:pages", async () => { throw new Error("a bad callback"); });\n'
 DJANGO_ADMIN = (sys.executable, "-m", "django")
@@ -41,7 +39,7 @@ def with_bad_callback(source):
 
 def gunicorn(deployment):
     # With --preload, the master caches this page, and no worker may inherit it.
-    deployment.write("app.py", with_bad_callback(code_block(PAGE, "# gunicorn")) + 'get_page("home")\n')
+    deployment.write("app.py", with_bad_callback(example("flask_app.py")) + 'get_page("home")\n')
     return GUNICORN
 
 
@@ -57,7 +55,8 @@ def gunicorn_gevent(deployment):
 def uwsgi(deployment, module="app:app"):
     require_program("uwsgi")
     gunicorn(deployment)
-    deployment.write("uwsgi.ini", replaced(replaced(example("uwsgi.ini"), ":8080", "127.0.0.1:$(PORT)"), "app:app", module))
+    deployment.write("uwsgi.ini", replaced(replaced(example("uwsgi.ini"), ":8080", "127.0.0.1:$(PORT)"), "flask_app:app",
+                                           module))
     return "uwsgi", "--plugin=python3", "--disable-logging", "uwsgi.ini"
 
 
@@ -95,8 +94,8 @@ def django_uvicorn(deployment):
 
 def express(deployment):
     link_node_packages(deployment.directory, "express", "lru-cache")
-    deployment.write("app.mjs", code_block(PAGE, "// node app.mjs") + BAD_CALLBACK)
-    return "node", "app.mjs"
+    deployment.write("express_app.mjs", example("express_app.mjs") + BAD_CALLBACK)
+    return "node", "express_app.mjs"
 
 
 def node_cluster(deployment):

@@ -1,4 +1,4 @@
-"""The manual's setups for Celery's workers and beat, with Redis as the broker."""
+"""The examples for Celery's workers and beat, with Redis as the broker."""
 
 import collections
 import contextlib
@@ -13,7 +13,6 @@ import pytest
 from agents import OURS, REPOSITORY, TIMEOUT_S, BackgroundCommand, environment, listening, next_port, timeout_after, wait_until
 from deployment import WORKERS, hung
 from http_api import Api
-from manual import code_block
 from servers import DJANGO_ADMIN, example, require_modules, require_program
 
 pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]
@@ -117,8 +116,9 @@ def wait_sent(replica, task, since=0, seconds=TIMEOUT_S):
 
 
 def beat_command(deployment):
-    shutil.copy(REPOSITORY / "examples/schedulers/celery_beat.py", deployment.directory)
-    words = shlex.split(code_block("schedulers.md", "$ serf run"))[2:]
+    program = REPOSITORY / "examples/schedulers/celery_beat.py"
+    shutil.copy(program, deployment.directory)
+    words = shlex.split(program.read_text("utf-8").splitlines()[0].partition(": serf ")[2])
     return OURS.path, *(sys.executable if word == "python3" else word for word in words), "--loglevel=info"
 
 

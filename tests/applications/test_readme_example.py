@@ -32,11 +32,6 @@ signal.pause()
 """
 
 
-def test_the_page_on_schedulers_shows_the_same_job():
-    readme = code_block("../README.md", "cserf.connect()")
-    assert all(line in readme for line in code_block("schedulers.md", "cserf.connect()").splitlines())
-
-
 def test_the_scheduler_stays_in_a_scale_up_and_moves_while_its_long_task_finishes(cluster, deployment):
     def add(name):
         agent = cluster.grow(OURS, name, join=cluster.agents[:1])

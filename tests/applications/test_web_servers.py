@@ -1,4 +1,4 @@
-"""The manual's web applications in real servers. Every page names the worker that has rendered it, and that load."""
+"""The applications of examples/servers in real servers. Every page names the worker that has rendered it, and that load."""
 
 import collections
 import os
@@ -12,7 +12,6 @@ import servers
 from agents import OURS, TIMEOUT_S, wait_until
 from deployment import WORKERS, hung, replaced
 from http_api import Api
-from manual import code_block
 from task_ledger import pid_of, replica_of
 
 pytestmark = pytest.mark.unsanitized
@@ -121,7 +120,7 @@ def test_a_worker_that_is_forked_while_the_job_runs_neither_runs_nor_stops_it(de
 @pytest.mark.slow
 @pytest.mark.parametrize("server", ["gunicorn_preload"], indirect=True)
 def test_a_hook_runs_the_job_of_a_preloaded_application_in_a_worker(deployment, server):
-    deployment.write("app.py", replaced(code_block(servers.PAGE, "# gunicorn"), 'cluster.job("consumer", consume)\n', ""))
+    deployment.write("app.py", replaced(servers.example("flask_app.py"), 'cluster.job("consumer", consume)\n', ""))
     deployment.write("gunicorn.conf.py", 'def post_worker_init(worker):\n'
                                          '    import app\n'
                                          '    app.cluster.job("consumer", app.consume)\n')

@@ -1,12 +1,15 @@
-"""Loaders: shared loads, nested reads, and the manual's recipe for tags. Most of these need no agent."""
+"""Loaders: shared loads, nested reads, and the example for tags. Most of these need no agent."""
 
+import shutil
 import textwrap
 
 import pytest
 
+from agents import REPOSITORY
 from client_apps import OTHER, run_script
-from manual import code_block
-from node_packages import NODE_MODULES, require_node_packages
+from node_packages import link_node_packages
+
+TAGGED_PAGES = REPOSITORY / "examples/servers/tagged_pages"
 
 # Each reader has a loader that waits until the script settles it. `loads` lists those that were called.
 PRELUDES = {"python": """
@@ -287,19 +290,19 @@ def test_a_read_from_a_loader_bypasses_every_cache_and_no_other_read_does(langua
     """)
 
 
-def test_the_recipe_for_tags_drops_every_page_with_the_tag_in_another_replica(apps, language, agent, neighbor):
+def test_the_recipe_for_tags_drops_every_page_with_the_tag_in_another_replica(apps, language, agent, neighbor, tmp_path):
     """The first load is overtaken by its invalidation."""
     if language == "node":
-        require_node_packages()
+        link_node_packages(tmp_path, "lru-cache")
+    recipe = shutil.copy(TAGGED_PAGES.with_suffix({"python": ".py", "node": ".mjs"}[language]), tmp_path)
     writer = apps.start(OTHER[language], neighbor)
-    recipe = code_block("client-libraries.md", {"python": "def get_tagged", "node": "function getTagged"}[language])
     writer("invalidate_tags_on", "saved")
-    output, log = run_script(language, agent, textwrap.dedent({"python": """
-        import time, cserf
-        from cachetools import TTLCache
+    output, log = run_script(language, agent, {"python": """
+        import time
 
-        cluster, price = cserf.connect(), 0
-        RECIPE
+        exec(open("RECIPE").read())
+        price = 0
+
         def save():
             global price
             price += 1
@@ -319,13 +322,10 @@ def test_the_recipe_for_tags_drops_every_page_with_the_tag_in_another_replica(ap
             read("detail", ["product-1"], lambda: price, until=price)
             save()
         print(get_tagged("other", "product-2", load=lambda: "loaded"))
-    """, "node": f"""
-        const {{ LRUCache }} = require("{NODE_MODULES}/lru-cache");""" + """
-        const { randomUUID } = require("node:crypto");
+    """, "node": """
         const { setTimeout: sleep } = require("node:timers/promises");
-        require("cserf").connect().then(async (cluster) => {
+        import("RECIPE").then(async ({ cluster, tags, getTagged }) => {
           let price = 0;
-          RECIPE
           async function save() {
             price++;
             await cluster.send("saved", "product-1");
@@ -345,19 +345,15 @@ def test_the_recipe_for_tags_drops_every_page_with_the_tag_in_another_replica(ap
           console.log(await getTagged("other", ["product-2"], () => "loaded"));
           await cluster.close();
         });
-    """}[language]).replace("RECIPE", recipe.replace('import { randomUUID } from "node:crypto";', "")))
+    """}[language].replace("RECIPE", recipe))
     assert (output, log) == (["cached"], "")
 
 
 def test_the_python_recipe_for_tags_takes_a_string_as_one_tag_and_not_as_its_letters():
-    output, _ = run_script("python", None, textwrap.dedent("""
-        import cserf
-        from cachetools import TTLCache
-
-        cluster = cserf.connect(standalone=True)
-        RECIPE
+    output, _ = run_script("python", None, f"""
+        exec(open("{TAGGED_PAGES}.py").read().replace("connect()", "connect(standalone=True)"))
         for price in "old", "new":
             print(get_tagged("home", "product-7", load=lambda: price))
             tags.invalidate("product-7")
-    """).replace("RECIPE", code_block("client-libraries.md", "def get_tagged")))
+    """)
     assert output == ["old", "new"]

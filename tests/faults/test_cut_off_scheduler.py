@@ -8,9 +8,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from agents import OURS, timeout_after, wait_until
+from agents import OURS, REPOSITORY, timeout_after, wait_until
 from jobs import Job, Workers
-from manual import code_block
 
 pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]
 
@@ -36,7 +35,8 @@ def database(network):
 
 @pytest.fixture
 def pods(cluster, database):
-    settings = json.loads(code_block("schedulers.md", '"services"').replace("db.example", database.host))
+    example = (REPOSITORY / "examples/jobs/check-database.json").read_text("utf-8")
+    settings = json.loads(example.replace("db.example", database.host))
     pods = [cluster.prepare(OURS, f"web-{number}", log_level="info") for number in range(3)]
     for pod in pods:
         pod.config = {**settings, "retry_watch": True, "retry_join": [pods[0].address]}

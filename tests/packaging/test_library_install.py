@@ -137,11 +137,8 @@ def test_the_examples_build_against_what_is_installed_and_run(cluster, tmp_path,
 
 
 def test_the_program_of_the_documentation_builds(pkg_config, tmp_path):
-    page = (REPOSITORY / "docs/library.md").read_text("utf-8")
-    source = tmp_path / "web.c"
-    source.write_text(re.search(r"```c\n(#include.*?)```", page, re.DOTALL)[1], "utf-8")
-    run("cc", "-Wall", "-Wextra", "-Werror", *pkg_config("--cflags"), source, "-o", tmp_path / "web",
-        *pkg_config("--libs"))
+    run("cc", "-Wall", "-Wextra", "-Werror", *pkg_config("--cflags"), REPOSITORY / "examples/library/web.c",
+        "-o", tmp_path / "web", *pkg_config("--libs"))
 
 
 def test_the_documented_static_link_works(pkg_config, tmp_path):
@@ -151,11 +148,8 @@ def test_the_documented_static_link_works(pkg_config, tmp_path):
     assert "NEEDED" not in run("readelf", "-d", tmp_path / "member")
 
 
-def documented(language):
-    """The only code block of this language in docs/library.md."""
-    page = (REPOSITORY / "docs/library.md").read_text("utf-8")
-    block, = re.findall(rf"```{language}\n(.*?)```", page, re.DOTALL)
-    return block
+def example(name):
+    return (REPOSITORY / "examples/library" / name).read_text("utf-8")
 
 
 def new_project(directory, build_file, text):
@@ -178,7 +172,7 @@ def configure_with_cmake(root, directory, text):
 
 @pytest.mark.parametrize("target", ["cserf::cserf", "cserf::cserf_static"])
 def test_the_documented_cmake_project_builds(root, pkg_config, tmp_path, target):
-    done = configure_with_cmake(root, tmp_path / "web", documented("cmake").replace("cserf::cserf", target))
+    done = configure_with_cmake(root, tmp_path / "web", example("CMakeLists.txt").replace("cserf::cserf", target))
     assert done.returncode == 0, done.stderr
     run("cmake", "--build", tmp_path / "web/build")
     program = tmp_path / "web/build/web"
@@ -195,7 +189,7 @@ def test_cmake_rejects_an_incompatible_version(root, tmp_path, version):
 
 @pytest.mark.slow
 def test_a_meson_subproject_provides_the_library_and_nothing_else(pkg_config, tmp_path):
-    project = new_project(tmp_path / "web", "meson.build", documented("meson"))
+    project = new_project(tmp_path / "web", "meson.build", example("meson.build"))
     (project / "subprojects").mkdir()
     (project / "subprojects/cserf").symlink_to(REPOSITORY)
     build = project / "build"

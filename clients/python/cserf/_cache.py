@@ -77,7 +77,9 @@ class Cache(Generic[Value]):
     def get(self, key: str, load: Callable[[], Value]) -> Value:
         """Returns the cached value, or calls load() and caches its result.
 
-        load() must read only current, committed data. Any cache that it reads is bypassed.
+        load() must read only current, committed data. Any cache that it reads is bypassed. If it hands
+        such a read to a thread, it must pass its context on, with contextvars.copy_context().run or
+        asyncio.to_thread().
         """
         value = self._look_up(key)
         if value is not MISSING:

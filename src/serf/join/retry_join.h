@@ -9,7 +9,9 @@
  * comes within half a second, then the delay backs off to the retry interval, with half of it
  * random. Attempts overlap, so that one that hangs delays no other, but they skip a seed node that
  * already owes several replies, because more requests would only slow it down. Names are resolved
- * again each time.
+ * again each time. If a slow seed node is the only one, one request waits for it much longer. Neither
+ * rule applies to an address that may be a Service, where the next request can get past a pod that
+ * hangs.
  *
  * Checking. One seed is contacted again, at least CHECKS_MIN times in five seconds, until several
  * push/pulls in a row have introduced no new member. Otherwise the groups {1,2} and {3,4,5} would

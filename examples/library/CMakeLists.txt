@@ -1,0 +1,5 @@
+cmake_minimum_required(VERSION 3.13)
+project(web C)
+find_package(cserf REQUIRED)
+add_executable(web web.c)
+target_link_libraries(web PRIVATE cserf::cserf)
