@@ -196,7 +196,7 @@ def test_a_job_needs_its_quorum_and_is_restarted_with_backoff(cluster, watch):
 
 def test_the_published_formula_gives_the_test_vectors_and_the_owner_that_commands_choose(cluster, watch):
     page, scope = (REPOSITORY / "docs/jobs.md").read_text("utf-8"), {}
-    exec(re.search(r"(?s)```python\n(.*?)```", page)[1], scope)
+    exec(re.search(r"(?s)```python\n(from hashlib.*?)```", page)[1], scope)
     reference = (REPOSITORY / "docs/protocol/serf.md").read_text("utf-8").partition("Owners of keys")[2].partition("\n#")[0]
     vectors = [re.findall("`(.*?)`", line) for line in reference.splitlines() if re.search("`[0-9a-f]{16}`", line)]
     names = ["db-1", "db-2", "db-3"]

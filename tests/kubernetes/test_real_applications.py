@@ -17,7 +17,6 @@ import pytest
 from agents import REPOSITORY, timeout_after, wait_until
 from containers import version
 from manifests import parse, pod_of
-from manual import code_block
 from real import cluster
 from real.findings import PodFindings
 from real.namespace import POLICY, Namespace
@@ -347,10 +346,11 @@ def test_a_rolling_update_loses_no_invalidation_without_a_reset(kubernetes, name
 
 
 def deploy_consumer(namespace, directory, alive):
-    """Deploys the Flask application of docs/client-libraries.md in the tutorial's pods. Returns its ledger, which is on
+    """Deploys examples/servers/flask_app.py in the tutorial's pods. Returns its ledger, which is on
     the file system that all nodes share."""
     shared = shutil.copytree(REPOSITORY / "tests/applications/programs", directory / "shared")
-    source = code_block("client-libraries.md", "# gunicorn").replace(", consume)", f", consume, alive={alive})")
+    source = (REPOSITORY / "examples/servers/flask_app.py").read_text("utf-8")
+    source = source.replace(", consume)", f", consume, alive={alive})")
     (shared / "app.py").write_text(source + 'app.get("/ready")(lambda: "ready")\n', "utf-8")
     subprocess.run(["chmod", "-R", "a+rX", shared], check=True)
     ledger = TaskLedger(shared)

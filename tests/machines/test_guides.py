@@ -33,7 +33,9 @@ def test_the_dns_guide_turns_dns_on(machine):
 
 
 def test_the_events_guide_adds_a_handler_that_works_in_the_sandbox(machine):
-    Site([machine]).follow(page("events.md").partition("### Confirm delivery")[0], [machine])
+    machine.write("/etc/serf/handlers.json", (REPOSITORY / "examples/handlers.json").read_text("utf-8"))
+    for command in "reload serf", "event set-log-level":
+        Site([machine]).type(machine, code_block("events.md", command))
     assert "Response from 'web-1': up" in machine.must(code_block("events.md", "query uptime").splitlines()[0][2:])
 
 

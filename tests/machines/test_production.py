@@ -18,6 +18,10 @@ pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.ma
 DEPLOY = code_block("production.md", "serf deploy").splitlines()[0].removeprefix("$ ")
 
 
+def example(name):
+    return (REPOSITORY / "examples" / name).read_text("utf-8")
+
+
 class MonitoredSite(Site):
     def deploy(self, version="v2"):
         return self.lb.run(DEPLOY.replace("v2", version) + " 2>&1")
@@ -45,8 +49,11 @@ def site(tmp_path_factory, private_network):
         site.key = site.lb.must("sudo cat /var/lib/serf/keyring.json").split('"')[1]
         for web in site.webs:
             web.write("/etc/serf/local.json", '{"tags": {"zone": "a"}}')
-        site.follow(passage("http-api.md", "Give an application access"), site.webs)
-        site.follow(passage("jobs.md", "Run a job on one machine"), site.webs)
+            web.write("/etc/systemd/system/serf.service.d/socket.conf", example("http-api/socket.conf"))
+            site.type(web, code_block("http-api.md", "adduser"))
+        for web in site.webs:
+            web.write("/etc/systemd/system/backup.service", example("jobs/backup.service"))
+            web.must("sudo systemctl enable --now backup")
         for machine in machines:
             copy_example(machine, "prometheus")
         site.follow(passage("../examples/prometheus/README.md", "Set up alerts"))
@@ -210,7 +217,7 @@ def test_an_interrupted_rollout_leaves_nothing_drained_and_can_be_repeated(site,
 
 
 def test_the_cron_line_of_the_manual_runs_its_job_once_as_the_application(site):
-    *variables, line = code_block("jobs.md", "0 3 * * *").splitlines()
+    *variables, line = re.findall(r"(?m)^[^#].*", example("jobs/report.cron"))
     user, command = line.split(maxsplit=6)[5:]
     for web in site.webs:
         web.write("/usr/bin/make-report", "#!/bin/sh\nid -un\n")
