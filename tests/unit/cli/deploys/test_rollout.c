@@ -170,6 +170,31 @@ TEST(a_turn_of_another_rollout_is_noticed_whatever_its_rank)
     assert_ends(world, ROLLOUT_SUPERSEDED, 1);
 }
 
+/* Both releases reboot the machine, after which its agent knows neither the rank nor the owner. */
+TEST(a_stalled_deploy_notices_by_the_stamp_that_a_later_one_has_overwritten_an_instance)
+{
+    for (int is_overwritten = 0; is_overwritten < 2; is_overwritten++) {
+        WORLD(3);
+        struct pipeline *later = pipeline + 1;
+        world->saves_stamps = true;
+        pipeline->rollout.options.is_deploy = later->rollout.options.is_deploy = true;
+        pipeline->rollout.options.unix_ms = 2;
+        later->rollout.options.unix_ms = 3;
+        while (pipeline->rollout.count == 0 ||
+               pipeline->rollout.instances[0]->phase != TURN_RECOVERING)
+            world_step(world);
+        pipeline->is_stalled = true;
+        later->start_at = is_overwritten ? world->now : 0;
+        later->end = 1;
+        while (is_overwritten && !later->ended_at)
+            world_step(world);
+        world_restart_agent(world, world->machines);
+        pipeline->is_stalled = false;
+        assert_ends(world, is_overwritten ? ROLLOUT_SUPERSEDED : ROLLOUT_SUCCEEDED,
+                    is_overwritten ? 1 : 3);
+    }
+}
+
 TEST(one_failed_run_on_a_later_instance_holds_up_only_the_end)
 {
     WORLD(4);
