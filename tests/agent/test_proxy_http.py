@@ -319,7 +319,7 @@ def test_the_manuals_settings_for_tls_reach_an_instance_whose_handshakes_are_slo
     site.stack.callback(server.shutdown)
     site.agent.cli("tags", f"-set=svc:web={PORT}:passing")
 
-    advice = re.search(r"To reach the instances over TLS:\n(?:#.*\n)+", proxies.read("src/cli/proxy/haproxy.cfg.in"))[0]
+    advice = re.search(r"To reach the instances over TLS:\n(?: +#.*\n)+", proxies.read("src/cli/proxy/haproxy.cfg.in"))[0]
     tls, no_sni, timeout, retries, closing, no_reuse, reuse = re.findall("`(.*?)`", advice)
     site.start_proxies()
     for proxy in site.proxies.values():
@@ -332,6 +332,6 @@ def test_the_manuals_settings_for_tls_reach_an_instance_whose_handshakes_are_slo
             text = text.replace(" ca-file ", f" {no_sni} ca-file ")
         proxy.template.write_text(text, "utf-8")
         proxy.restart_renderer()
-        wait_until(lambda: str(certificate) in proxy.config.read_text("utf-8") and proxy.is_loaded(),
+        wait_until(lambda: f"ca-file {certificate}" in proxy.config.read_text("utf-8") and proxy.is_loaded(),
                    "the new template is in effect")
     assert answers(site, 3) == site.everywhere({204: 3})
