@@ -41,6 +41,7 @@ struct event_progress {
     /* Every event with an earlier time is finished, unless it is listed. That is all that a
      * snapshot of HashiCorp Serf or in format 1 says. */
     uint64_t done_below;
+    bool has_clock_restarted; /* the first peer's event clock was behind `done_below` */
 };
 
 /* `key` must be secret from peers. The record must not be moved afterward. */
