@@ -22,6 +22,10 @@
  * rolling update has none. In a planned move, the successor starts one message after a drained
  * sticky runner has stopped, and otherwise up to the delay and a round of gossip later.
  *
+ * The runner that loses then must not take its time as in a planned move (job_stop.h). To it, the
+ * winner's claim would look like that of a successor, so a winner that is not sticky marks its claim as
+ * started for as long as it sees another.
+ *
  * This module does no I/O. Times are nanoseconds on the caller's clock. */
 #ifndef ELECTION_ELECTION_H
 #define ELECTION_ELECTION_H
@@ -72,10 +76,9 @@ struct election_view {
 /* What can change while the members stay the same. */
 struct election_input {
     enum member_list_state state;
-    size_t alive;   /* members, including this one */
-    bool eligible;  /* if false, this member loses whatever its tags say */
-    bool has_lease; /* a quorum has confirmed this member as the leader */
-    /* These matter only for a sticky job. */
+    size_t alive;         /* members, including this one */
+    bool eligible;        /* if false, this member loses whatever its tags say */
+    bool has_lease;       /* a quorum has confirmed this member as the leader */
     bool is_running;      /* and it has not been told to stop */
     bool is_only_drained; /* see member_is_only_drained; its -tag filters match too */
 };
@@ -92,6 +95,7 @@ struct election {
     bool leads;         /* that is this member */
     bool is_alone;      /* the last view had no other member */
     bool chosen;
+    bool is_running; /* as in the last input */
     uint64_t chosen_at;
     struct text_map claims;    /* the other live members that claim the job: name to tag value */
     bool has_history;          /* `claims` follows on from the previous view */
@@ -131,6 +135,9 @@ void election_started(struct election *election);
 
 /* Returns whether another member runs the job or is about to, as far as the tags show. */
 bool election_sees_runner(const struct election *election);
+
+/* Returns whether another member's tag shows that the job has started there. */
+bool election_is_superseded(const struct election *election);
 
 /* Returns whether a runner that has vanished may still be stopping, without a tag to show that. Once
  * its member has the job's tag again, that tag tells every candidate whether to wait. */

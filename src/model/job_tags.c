@@ -12,6 +12,7 @@
 #define STOPPED  "stopped"
 #define WAITING  "waiting"
 #define STICKY   "sticky"
+#define STARTED  "started"
 #define STOPPING "stopping"
 
 static const char *const conditions[] = {
@@ -87,7 +88,8 @@ struct job_state job_state_parse(struct span value)
             word = take_field(&value, ":");
         state.is_waiting = span_equal_text(word, WAITING);
         state.is_incumbent = span_equal_text(word, STICKY);
-        if (state.is_waiting || state.is_incumbent)
+        state.has_started = span_equal_text(word, STARTED);
+        if (state.is_waiting || state.is_incumbent || state.has_started)
             word = take_field(&value, ":");
         state.is_stopping = span_equal_text(word, STOPPING);
     } else if (digits.size > 0 && find_condition(word, &state.condition)) {
@@ -100,14 +102,17 @@ bool job_state_equal(struct job_state a, struct job_state b)
 {
     return a.role == b.role && a.condition == b.condition && a.stop_seconds == b.stop_seconds &&
            a.is_waiting == b.is_waiting && a.is_incumbent == b.is_incumbent &&
-           a.is_stopping == b.is_stopping;
+           a.has_started == b.has_started && a.is_stopping == b.is_stopping;
 }
 
 const char *job_state_text(struct job_state state, char text[JOB_TAG_VALUE_SIZE])
 {
     assert(state.role != JOB_ROLE_NONE && state.stop_seconds <= STOP_TIMEOUT_MAX_S);
     const char *condition = conditions[state.condition];
-    const char *mark = state.is_waiting ? ":" WAITING : state.is_incumbent ? ":" STICKY : "";
+    const char *mark = state.is_waiting     ? ":" WAITING
+                       : state.is_incumbent ? ":" STICKY
+                       : state.has_started  ? ":" STARTED
+                                            : "";
     const char *last = state.is_stopping ? ":" STOPPING : "";
     unsigned seconds = state.stop_seconds % (STOP_TIMEOUT_MAX_S + 1); /* a bound for the compiler */
     if (state.role == JOB_ROLE_STOPPED)

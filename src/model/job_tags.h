@@ -7,6 +7,7 @@
  *     job:KEY=running:5:failing  the same for a candidate that is failing, or "drained"
  *     job:KEY=running:5:waiting  the claim has been kept from starting; this follows any condition
  *     job:KEY=running:5:sticky   a sticky job has started here; this follows any condition too
+ *     job:KEY=running:5:started  a job that is not sticky is working here, and has a second claim
  *     job:KEY=running:5:stopping the job is finishing its work in a planned move; this comes last
  *     job:KEY=stopped            it has stopped the job, and is no candidate for now
  *     job:KEY=stopped:waiting    it has a client, and becomes a candidate after a wait
@@ -52,9 +53,10 @@ struct job_state {
     enum job_condition condition;
     uint32_t stop_seconds; /* at most STOP_TIMEOUT_MAX_S */
     bool is_stopping;      /* only JOB_ROLE_RUNNER */
-    /* Never both. Only JOB_ROLE_RUNNER has them, except that JOB_ROLE_STOPPED can be waiting. */
+    /* At most one. Only JOB_ROLE_RUNNER has them, except that JOB_ROLE_STOPPED can be waiting. */
     bool is_waiting;
     bool is_incumbent; /* "sticky": it outranks the other candidates in its condition */
+    bool has_started;  /* so any other runner overlaps with this one */
 };
 
 bool job_state_equal(struct job_state a, struct job_state b);
@@ -62,8 +64,9 @@ bool job_state_equal(struct job_state a, struct job_state b);
 /* Returns whether a claim has fields after its stop timeout, which need more space in the tags. */
 static inline bool job_state_has_details(struct job_state state)
 {
-    return state.role == JOB_ROLE_RUNNER && (state.condition != JOB_READY || state.is_waiting ||
-                                             state.is_incumbent || state.is_stopping);
+    return state.role == JOB_ROLE_RUNNER &&
+           (state.condition != JOB_READY || state.is_waiting || state.is_incumbent ||
+            state.has_started || state.is_stopping);
 }
 
 /* Writes the name that follows JOB_TAG_PREFIX for the job with this -key, and returns `name`. All

@@ -115,6 +115,18 @@ def test_trouble_ends_the_wait_of_serf_run_after_five_seconds(cluster, job, serf
     assert job.runners() == []
 
 
+def test_the_second_runner_of_a_shard_is_killed_after_five_seconds_when_two_sides_meet(cluster, job, serf_run):
+    agents = [cluster.agent(OURS), cluster.agent(OURS)]
+    commands = {agent: serf_run(agent, "-delay=0", "-sticky=false") for agent in agents}
+    wait_until(lambda: len(job.runners()) == 2, "each side runs the job")
+    (job.directory / "overlaps").unlink()
+    agents[0].join(agents[1])
+    winner = job.wait_runner([job.owner(agents)], timeout_after(5))
+    del commands[winner]
+    wait_log(*commands.values(), KILLED)
+    wait_until(lambda: winner.members()[winner.name]["tags"]["job:backup"] == "running:5", "the winner's tag is back to normal")
+
+
 def test_a_stop_timeout_that_is_given_also_limits_a_planned_move_of_serf_run(cluster, job, serf_run):
     agent = cluster.agent(OURS)
     command = serf_run(agent, "-delay=0", "-stop-timeout=5s")

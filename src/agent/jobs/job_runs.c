@@ -37,7 +37,7 @@ static uint64_t time_to_stop(const struct local_job *job, uint64_t now)
                             job->tag_result == JOB_TAG_SET && !job_tag_is_left_out(job);
     bool is_planned = is_claim_in_view && job_lease_permits(&job->lease, now) &&
                       !job->is_service_down && !job->run.has_failed && now >= job->orphan_until &&
-                      !job->election.follows_incumbent;
+                      !election_is_superseded(&job->election);
     if (job->terms->has_stop_timeout || !is_planned)
         return job->terms->stop_timeout;
     return jobs->is_shutting_down ? SHUTDOWN_STOP_MAX_NS : PLANNED_STOP_MAX_NS;

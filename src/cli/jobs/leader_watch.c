@@ -389,7 +389,7 @@ static bool is_stop_planned(const struct watch *watch)
     const struct rpc_member *self = own_member(watch);
     if (!self || watch->view.state == MEMBER_LIST_NOT_JOINED || watch->view.is_cut_off ||
         getppid() != watch->parent || queued_output_error() != 0 ||
-        watch->election->follows_incumbent || !job_lease_permits(&watch->lease, loop_now()))
+        election_is_superseded(watch->election) || !job_lease_permits(&watch->lease, loop_now()))
         return false;
     const struct member_health health = member_health_of(self);
     return !job_service_is_down(&health, span_text(watch->selection->service));

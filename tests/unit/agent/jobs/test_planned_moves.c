@@ -135,6 +135,28 @@ TEST(trouble_allows_five_seconds_even_during_a_planned_move)
     }
 }
 
+/* The other side's runner is working already, so a long wait would only prolong the overlap. */
+TEST(the_runner_that_loses_when_a_partition_heals_has_five_seconds)
+{
+    for (enum pod_kind kind = POD_PLAIN; kind <= POD_STICKY; kind++) {
+        struct pod *first = start(kind, "", FOREVER)->pod;
+        pod_isolate(first);
+        world_run(SECONDS(40));
+        assert_int_equal(world.runners[0], 2);
+        world_heal();
+        const struct client *loser = NULL;
+        for (int tenths = 0; !loser && tenths < 1000; tenths++) {
+            world_run(MILLISECONDS(100));
+            for (size_t pod = 0; pod < world.pod_count; pod++)
+                for (size_t worker = 0; worker < WORKERS; worker++)
+                    if (world.pods[pod].workers[worker].clients[0].stops_at != 0)
+                        loser = &world.pods[pod].workers[worker].clients[0];
+        }
+        assert_non_null(loser);
+        assert_disconnected_between(loser, SECONDS(4), SECONDS(7));
+    }
+}
+
 TEST(every_job_but_a_shard_is_sticky_by_default)
 {
     static const char *const shards[] = {"orders-7",      "orders_31", "orders.0",
