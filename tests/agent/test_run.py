@@ -222,6 +222,24 @@ def test_if_owner_waits_for_the_first_call_of_an_owner_that_is_a_little_later(cl
     assert not cluster.complaints()
 
 
+def test_if_owner_leaves_space_for_other_tags_however_many_jobs_there_are(cluster):
+    other, owner = members(cluster, "web", "db")
+    for number in range(20):
+        call = ["-if-owner", "-tag=role=db", f"backup-of-customer-{number}", "--", "echo", "ran"]
+        assert [agent.cli("run", *call) for agent in (owner, other)] == ["ran\n", ""]
+    for agent in owner, other:
+        assert "serf:cron:backup-of-customer-0" in agent.members()[agent.name]["tags"]
+        agent.cli("tags", f"-set=note={'x' * 200}")
+        agent.cli("maint", "-enable")
+
+
+def test_if_owner_trusts_an_owner_whose_tags_have_no_space_for_the_call(cluster):
+    other, owner = members(cluster, "web", "web")
+    owner.cli("tags", f"-set=note={'x' * 480}")
+    wait_until(lambda: "note" in other.members()[owner.name]["tags"], "the owner's tags are full")
+    assert [result(call_from_cron(agent)) for agent in (owner, other)] == [("ran\n", 0), ("", 0)]
+
+
 def test_if_owner_fails_if_the_job_has_no_owner(cluster):
     alone, joining = cluster.agent(OURS), cluster.agent(OURS, None, f"-retry-join={next_host()}")
     for agent, option, reason in ((joining, "-alive=1", "has not joined"), (alone, "-service=web", "no live member"),

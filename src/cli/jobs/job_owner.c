@@ -5,6 +5,7 @@
 #include "job_claim.h"
 #include "loop.h"
 #include "member_selection.h"
+#include "message.h"
 #include "readable_text.h"
 
 #include <inttypes.h>
@@ -19,7 +20,36 @@ enum {
     POLL_INTERVAL_MS = 250,
     SKEW_HOURS_MAX = 2, /* between the calls of two members for the same run, and their clocks */
     CRON_TAG_SIZE = sizeof CRON_TAG_PREFIX + JOB_NAME_SIZE,
+    /* Calls are recorded in the user's tags, and must leave space there, as for maintenance. */
+    USER_TAGS_SIZE_MAX = META_SIZE_MAX / 2,
+    HOUR_SIZE = 6,    /* digits */
+    TAG_OVERHEAD = 3, /* the usual bytes of encoding */
 };
+
+/* Services, jobs and releases have space of their own. */
+static bool is_user_tag(struct span key)
+{
+    return span_starts_with(key, CRON_TAG_PREFIX) ||
+           !(span_starts_with(key, SERVICE_TAG_PREFIX) || span_starts_with(key, JOB_TAG_PREFIX) ||
+             span_starts_with(key, "serf:"));
+}
+
+/* Returns whether a member has the tag or may add it. Every caller can tell that from the list. */
+static bool records_calls(const struct agent_view *view, struct span name, const char *tag)
+{
+    struct rpc_walker walker;
+    size_t position = member_list_find(&view->list, name);
+    size_t size = strlen(tag) + HOUR_SIZE + TAG_OVERHEAD;
+    if (position == view->list.count || !rpc_map_open(&walker, view->list.members[position].tags))
+        return true;
+    for (struct span key, value; rpc_map_next(&walker, &key, &value);) {
+        if (span_equal_text(key, tag))
+            return true;
+        if (is_user_tag(key))
+            size += key.size + value.size + TAG_OVERHEAD;
+    }
+    return size <= USER_TAGS_SIZE_MAX;
+}
 
 /* Returns the hour of a member's last call, or 0. */
 static uint64_t last_call(const struct agent_view *view, struct span name, const char *tag)
@@ -50,7 +80,8 @@ static bool await_owner(struct agent_view *view, struct rpc_client *client, cons
 {
     for (uint64_t deadline = loop_now() + OWNER_WAIT_NS; loop_now() < deadline;) {
         uint64_t hour = last_call(view, span_text(owner), tag);
-        if (hour != 0 && hour + SKEW_HOURS_MAX >= previous)
+        if ((hour != 0 && hour + SKEW_HOURS_MAX >= previous) ||
+            !records_calls(view, span_text(owner), tag))
             return true;
         poll(NULL, 0, POLL_INTERVAL_MS);
         view->stale = true;
@@ -105,7 +136,8 @@ bool job_owner_check(const struct watch_options *job, struct span filters,
     *is_owner = strcmp(owner, view.name) == 0;
     snprintf(tag, sizeof tag, CRON_TAG_PREFIX "%s", job_name_of_key(job->key, name));
     uint64_t previous = last_call(&view, span_text(view.name), tag);
-    if (!record_call(client, tag, previous, &tag_error))
+    if (records_calls(&view, span_text(view.name), tag) &&
+        !record_call(client, tag, previous, &tag_error))
         advise("cannot set the tag %s, without which the other members fail whenever this one owns "
                "the job: %s",
                tag, buffer_text(&tag_error));

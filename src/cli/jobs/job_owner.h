@@ -3,7 +3,10 @@
  * The owner follows from the member list alone, so callers agree on it however far apart their calls
  * are. But the owner may not have the cron line. Each caller therefore records its call in a tag
  * (CRON_TAG_PREFIX), and the others fail if the owner's tag is missing or outdated. They never run the
- * command in its place, because they cannot tell an owner that will never call from one that is late. */
+ * command in its place, because they cannot tell an owner that will never call from one that is late.
+ *
+ * A member adds such a tag only while that leaves half of the user's tags free. An owner that has no
+ * space for it is trusted. */
 #ifndef CLI_JOB_OWNER_H
 #define CLI_JOB_OWNER_H
 
