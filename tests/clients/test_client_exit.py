@@ -207,6 +207,42 @@ def test_a_python_job_that_closes_itself_does_not_wait_an_hour_for_itself():
     assert output == ["0"], log
 
 
+def test_a_python_task_that_its_job_waits_for_does_not_wait_an_hour_in_close_but_another_thread_does():
+    output, log = run_script("python", None, """
+        import concurrent.futures, queue, threading, time, cserf
+
+        cluster, jobs, closed = cserf.connect(standalone=True), {}, queue.Queue()
+        registered, began = threading.Event(), threading.Event()
+
+        def withdraw(name):
+            registered.wait()
+            jobs[name].close()
+            closed.put(name)
+
+        def awaits_its_task(stopping):
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                pool.submit(withdraw, "result").result()
+
+        def slow(stopping):
+            began.set()
+            stopping.wait()
+            task = threading.Thread(target=lambda: (closed.get(), closed.get(), time.sleep(2), print("finished")))
+            task.start()
+            task.join()
+
+        scheduler = concurrent.futures.ThreadPoolExecutor()
+        jobs["join"] = cluster.job("join", start=lambda: scheduler.submit(withdraw, "join"), stop=scheduler.shutdown)
+        jobs["result"] = cluster.job("result", awaits_its_task)
+        jobs["slow"] = cluster.job("slow", slow)
+        began.wait()
+        registered.set()
+        with concurrent.futures.ThreadPoolExecutor() as unrelated:
+            unrelated.submit(jobs["slow"].close).result()
+        print("closed")
+    """)
+    assert output == ["finished", "closed"] and "Job 'slow' has not stopped" not in log, log
+
+
 def test_a_python_job_that_closes_its_cluster_leaves_the_other_jobs_their_time():
     assert run_script("python", None, """
         import asyncio, threading, time, cserf
@@ -262,6 +298,22 @@ def test_a_node_job_that_closes_itself_does_not_wait_an_hour_for_itself_but_does
         });
     """)
     assert output == ["finished", "closed"] and 'Job "slow" has not stopped' not in log
+
+
+@pytest.mark.parametrize("closed", ["job", "cluster"])
+def test_a_node_task_that_its_job_waits_for_does_not_wait_an_hour_in_close(closed):
+    output, log = run_script("node", None, """
+        require("cserf").connect({ standalone: true }).then((cluster) => {
+          let running;
+          const task = async () => {
+            await CLOSED.close();
+            console.log("closed");
+            await cluster.close();
+          };
+          const job = cluster.job("scheduler", { start: () => setTimeout(() => (running = task())), stop: () => running });
+        });
+    """.replace("CLOSED", closed))
+    assert output == ["closed"], log
 
 
 def test_importing_the_client_does_not_make_exit_handlers_run_before_the_children_have_ended():
