@@ -320,12 +320,12 @@ def test_what_does_not_return_from_a_patch_night_stays_an_outage(site):
     assert "Nothing to catch up" in site.lb.must("sudo serf deploy -catch-up web 2>&1")
 
 
-def test_the_drop_in_of_the_manual_allows_dns_on_port_53(site):
-    page = (REPOSITORY / "docs/dns.md").read_text("utf-8")
+def test_the_example_drop_in_allows_dns_on_port_53(site):
+    drop_in = (REPOSITORY / "examples/dns/port-53.conf").read_text("utf-8")
     site.lb.write("/etc/serf/dns.json", '{"dns_addr": "10.0.0.1:53"}')
     assert site.lb.run("sudo systemctl restart serf").returncode != 0
     assert "AmbientCapabilities=CAP_NET_BIND_SERVICE" in site.lb.journal()
-    site.lb.write("/etc/systemd/system/serf.service.d/override.conf", re.search(r"(?ms)^# Port 53\n(.*?)^```", page)[1])
+    site.lb.write("/etc/systemd/system/serf.service.d/override.conf", drop_in)
     site.lb.must("sudo systemctl daemon-reload && sudo systemctl restart serf")
     site.wait_healthy()
     site.webs[0].write("/etc/resolv.conf", "nameserver 10.0.0.1\n")
