@@ -61,6 +61,7 @@ struct service_instance {
     bool outdated;       /* its member is alive, and says that it has missed a deploy */
     bool is_closing;     /* see struct service */
     bool is_replaced;    /* see replaced_members.h */
+    bool is_undated;     /* it was already in maintenance when this agent learned of it */
     enum instance_state state;
     struct span mark_version;    /* see struct stamp_tag */
     bool machine_in_maintenance; /* as opposed to the service alone */

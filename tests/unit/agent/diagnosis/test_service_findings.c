@@ -211,6 +211,34 @@ TEST_F(a_failure_after_maintenance_is_an_outage_unless_the_member_is_replaced, s
     expect_after(1, "");
 }
 
+TEST_F(maintenance_that_was_found_in_place_does_not_excuse_a_failure, set_up, tear_down)
+{
+    now += 100;
+    expect_after(1, "");
+    set('d', STATUS_ALIVE, "svc:web=1:maint");
+    set('e', STATUS_FAILED, "svc:web=1:passing");
+    changed_at[4] = now - 50;
+    expect_after(1, "Service web is in maintenance on d");
+    expect_report("{'name':'web','state':'down'");
+    expect_after(1, "Service web is in maintenance on d");
+    expect_report("{'name':'web','state':'down'");
+
+    set('d', STATUS_ALIVE, "svc:web=1:passing");
+    expect_after(1, "");
+    set('d', STATUS_ALIVE, "svc:web=1:maint");
+    expect_after(1, "Service web is in maintenance on d");
+    expect_report("{'name':'web','state':'maintenance'");
+}
+
+TEST_F(maintenance_that_was_found_in_place_still_excuses_an_earlier_leave, set_up, tear_down)
+{
+    set('d', STATUS_LEFT, "svc:web=1:passing");
+    expect_after(1, "");
+    set('e', STATUS_ALIVE, "svc:web=1:maint");
+    expect_after(1, "Service web is in maintenance on e");
+    expect_report("{'name':'web','state':'maintenance'");
+}
+
 TEST_F(a_leave_whose_last_tags_are_missing_counts_as_drained, set_up, tear_down)
 {
     set('c', STATUS_LEFT, "svc:db=1:passing");
