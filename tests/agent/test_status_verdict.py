@@ -93,6 +93,16 @@ def test_the_page_of_a_restarted_agent_is_neutral_until_it_knows(cluster, start)
         assert card == f"{rows} of {rows} healthy" and (level != "ok" or rows > 1)
 
 
+def test_a_page_that_stays_open_through_a_rollback_does_not_stay_green(start, tmp_path):
+    first, _, page = start(f"-snapshot={tmp_path}/snapshot")
+    page.wait(LEVEL, "ok")
+    for program, wanted in (previous_release(), ["lost", True]), (OURS, ["ok", False]):
+        first.kill()
+        first.program = program
+        first.start()
+        page.wait(f"[{LEVEL}, /reload this page/.test(document.querySelector('#remedy').textContent)]", wanted)
+
+
 def test_the_cards_count_the_members_that_the_table_lists(cluster, start):
     """A member joins between the page's requests for the report and for the members."""
     first, _, page = start("-tag=svc:web=80:passing")
