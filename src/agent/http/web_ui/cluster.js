@@ -44,7 +44,7 @@ function jobState(value) {
 }
 
 /** @param {[string, string]} tag */
-const isJob = ([key, value]) => /^job:./.test(key) && /^((running|standby|drained|failing):\d+(:|$)|stopped$)/.test(value);
+const isJob = ([key, value]) => /^job:./.test(key) && /^((running|standby|drained|failing):\d+(:|$)|stopped(:waiting)?$)/.test(value);
 
 /** @type {(listed: ListedMember) => Member} */
 export function readMember(listed) {
@@ -60,7 +60,7 @@ export function readMember(listed) {
     state: status === "alive" && worst ? worst : status,
     services,
     jobs: tags.filter(isJob).map(([key, value]) => duty(key.replace(":", " "), jobState(value))),
-    plainTags: tags.filter(tag => !isJob(tag) && !tag[0].startsWith("serf:stamp:")
+    plainTags: tags.filter(tag => !isJob(tag) && !/^serf:(stamp|cron|watch):/.test(tag[0])
       && !(tag[0].startsWith("svc:") && Object.hasOwn(declared, tag[0].slice("svc:".length)))),
   };
 }

@@ -33,7 +33,7 @@ interface ListedMember {
 // A service or a job of one member. Its state is the name of a mark.
 interface Duty { name: string; state: string; text: string; port?: number }
 
-// `plainTags` are those that do not stand for a service, a job or a deploy's bookkeeping.
+// `plainTags` are those that do not stand for a service or a job, and are not the agent's bookkeeping.
 interface Member extends Omit<ListedMember, "services"> { state: string; services: Duty[]; jobs: Duty[]; plainTags: [string, string][] }
 
 // A tag that divides the members, and the members with each of its values.
