@@ -1,7 +1,7 @@
 /* Decides what a client of rpc_addr may do, over RPC and over the HTTP API (docs/agent.md).
  *
- * A token and the permissions of a Unix socket are checked elsewhere, and whoever passes them may do
- * everything. The rules here are for TCP without a token:
+ * A token and the permissions of a Unix socket are checked elsewhere, and a client that passes those
+ * checks may do everything. The rules here are for TCP without a token:
  *
  *     Caller                                                     Participate    Manage    Keys
  *     root, the agent's user, rpc_users                          yes            yes       yes
