@@ -1,5 +1,13 @@
 # Rotates the key of the cluster `shop` on the first of each month, without restarting a pod. It rewrites the key in the
 # Secret, which no other tool may manage. If a run fails, the next one resumes it. docs/encryption.md is the manual.
+#
+# Replace `shop` with your cluster's name. If a network policy restricts egress, let this pod reach the API server.
+#
+# - With kustomize, add the file to `resources`.
+# - With the library chart, put it into templates/ and append sidecar/key-rotation.tpl. If the chart generated the key,
+#   replace shop-serf-sidecar-secrets with shop-serf-sidecar-key in both places.
+# - With a third party's chart, copy the pod labels and the `serf` init container from your values into the pod template.
+#   Omit SERF_AGENT_SERVICES, and apply the file yourself.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: shop-key-rotation}

@@ -21,8 +21,9 @@ from real import cluster
 from real.findings import PodFindings
 from real.namespace import POLICY, Namespace
 from real.reader import Reader
-from sidecar import SELECTED, example, running_chart, write_application, write_kustomization
-from sidecar_routes import SIDECAR_COMPONENT, WAITING_COMPONENT
+from sidecar import (SELECTED, SIDECAR_COMPONENT, recipe_path, running_chart, shop_deployment, write_application,
+                     write_kustomization)
+from sidecar_routes import WAITING_COMPONENT
 from task_ledger import TaskLedger, replica_of
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
@@ -156,13 +157,14 @@ QUOTA = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "team
 KEYS = range(40)
 
 
-def webapp_from_the_manual(directory, name, *others, **more):
-    """The manual's Deployment with encryption, running two replicas of the tutorial's container."""
-    item = json.loads(json.dumps(example("deployment.yaml")).replace("shop", name))
+def webapp_from_the_example(directory, name, others=(), components=()):
+    """The Deployment of examples/sidecar, running two replicas of the tutorial's container."""
+    item = json.loads(json.dumps(shop_deployment()).replace("shop", name))
     tutorial = parse((REPOSITORY / "examples/webapp/deployment.yaml").read_text("utf-8"))[0]
     item["spec"]["replicas"] = 2
     pod_of(item)["spec"]["containers"] = pod_of(tutorial)["spec"]["containers"]
-    return write_application(directory / name, name, [item, *others], components=[SIDECAR_COMPONENT, WAITING_COMPONENT], **more)
+    return write_application(directory / name, name, [item, *others],
+                             components=[SIDECAR_COMPONENT, WAITING_COMPONENT, *components])
 
 
 def ask_agent(namespace, pod, *paths):
@@ -199,8 +201,8 @@ def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, t
     namespace.must("label", "namespace", namespace.name, f"{POLICY}=restricted", "--overwrite")
     namespace.create(QUOTA)
     cron_job = parse((REPOSITORY / "examples/webapp/cronjob.yaml").read_text("utf-8"))[0]
-    shop_directory = webapp_from_the_manual(tmp_path, "shop", cron_job)
-    blog_directory = webapp_from_the_manual(tmp_path, "blog", **example("kustomization.yaml: Guaranteed"))
+    shop_directory = webapp_from_the_example(tmp_path, "shop", others=[cron_job])
+    blog_directory = webapp_from_the_example(tmp_path, "blog", components=[recipe_path("guaranteed")])
     for directory in (shop_directory, blog_directory):
         namespace.must("apply", "-k", directory)
 
@@ -419,8 +421,8 @@ def test_one_worker_runs_the_job_through_a_rollout_a_scale_down_and_a_lost_node(
 
 # --- docs/kubernetes.md ---
 
-# These need kind, a registry or the Prometheus operator.
-NOT_RUN = re.compile(r"docker |kind |make |.*/overlays/monitoring")
+# These need kind or a registry.
+NOT_RUN = re.compile(r"docker |kind |make ")
 
 
 @pytest.mark.slow

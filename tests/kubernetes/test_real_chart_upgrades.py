@@ -20,7 +20,7 @@ from containers import require_image, version
 from manifests import DIRECTORY, containers_of, must, pod_of, unpack
 from real import cluster
 from real.namespace import Namespace
-from sidecar import example, running_chart, write_application
+from sidecar import running_chart, shop_deployment, write_application
 from testrunner.released import accepted
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
@@ -190,7 +190,7 @@ class Scenario:
         literals = [f"SERF_AGENT_EVENT_HANDLERS={SETTINGS['event_handlers'][0]}"]
         if self.key == "plaintext" and not is_released:
             literals.append("SERF_AGENT_ENCRYPTION=disabled")
-        item = example("deployment.yaml")
+        item = shop_deployment()
         item["spec"].update(replicas=2, minReadySeconds=5)
         pod_of(item)["spec"]["containers"] = [APPLICATION]
         if self.is_sidecar:

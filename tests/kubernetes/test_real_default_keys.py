@@ -20,7 +20,7 @@ from manifests import DIRECTORY, TOOLS, pod_of, unpack
 from previous import COMMIT, previous_release
 from real import bare_api_server
 from real.namespace import Namespace
-from sidecar import example, running_chart, variables_of, write_application
+from sidecar import recipe, running_chart, shop_deployment, variables_of, write_application
 
 pytestmark = [pytest.mark.slow, pytest.mark.unsharded]
 
@@ -241,9 +241,9 @@ def test_pods_that_have_lost_their_workload_keep_running_without_a_key(site, cha
 
 
 def application(directory, source, *settings):
-    """The manual's application, with the components of this source tree."""
-    generator, = example("kustomization.yaml: settings")["configMapGenerator"]
-    path = write_application(directory / f"shop-{next(NUMBERS)}", "shop", [example("deployment.yaml")],
+    """The example application, with the components of this source tree."""
+    generator, = recipe("settings")["configMapGenerator"]
+    path = write_application(directory / f"shop-{next(NUMBERS)}", "shop", [shop_deployment()],
                              configMapGenerator=[{**generator, "literals": list(settings)}] if settings else [])
     (path / "cserf").unlink()
     (path / "cserf").symlink_to(source)

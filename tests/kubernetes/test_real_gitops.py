@@ -17,7 +17,7 @@ from key_life import new_key
 from manifests import DIRECTORY, must, require_tools, through_kustomize
 from manual import sections
 from real import cluster, configuration
-from sidecar import block_of_page, example, running_chart, third_party_chart
+from sidecar import example, example_text, example_values, running_chart, third_party_chart
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
@@ -27,7 +27,7 @@ APPLICATION = {"name": "shop", "image": IMAGE,
                "securityContext": {"runAsNonRoot": True, "allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]},
                                    "seccompProfile": {"type": "RuntimeDefault"}}}
 SECRET, KEYRING = "serf-keyring", "keyring.json"
-OWN_KEY = example("values.yaml: encryption")
+OWN_KEY = example_values("own-key")
 STALE = "stale-keyring-source"
 STALE_AFTER_S = 300  # The kubelet takes up to 90 s to update a mounted Secret, and the agent allows it three minutes.
 
@@ -161,12 +161,12 @@ def test_a_chart_that_was_rendered_without_a_namespace_works_in_any(namespaces):
     check_one_cluster(namespace, "deployment/serf", "installed")
 
 
-def test_the_manual_s_values_add_the_sidecar_to_a_third_party_s_chart(namespaces, tmp_path):
+def test_the_example_s_values_add_the_sidecar_to_a_third_party_s_chart(namespaces, tmp_path):
     namespace = namespaces("third-party", selector="app=shop")
-    values = example("values.yaml: a third party's chart")
+    values = example("third-party/helm/values.yaml")
     namespace.create_sidecar_key("shop")
     namespace.helm("install", "shop", third_party_chart(tmp_path, APPLICATION), "--values=-", input=json.dumps(values))
-    namespace.must("apply", "--filename=-", input=block_of_page("service.yaml: a third party's chart"))
+    namespace.must("apply", "--filename=-", input=example_text("third-party/helm/service.yaml"))
     pods = check_one_cluster(namespace, "deployment/shop", "installed")
 
     def serving():

@@ -18,7 +18,7 @@ from ledger import APPLICATION, Ledger
 from manifests import parse, require_tools
 from real import cluster, policies
 from real.namespace import Namespace
-from sidecar import PAGE, SELECTED, block_of_page, example, write_application
+from sidecar import SELECTED, example_text, recipe, recipe_path, write_application
 from sidecar_routes import (KEYRING, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, VARIABLE, VARIABLE_SECRET, Kustomize,
                             LibraryChart)
 
@@ -28,7 +28,6 @@ IMAGE = f"cserf:{version()}"
 WORKLOAD, PODS = "deployment/shop", "app=shop"
 LEDGER_HOST = "10.2.0.1"  # the test's own end of its link to the control plane
 SERVE = "touch /tmp/ready; busybox httpd -p 8080 -h /tmp\n"
-MEMBERS_COMMAND = re.search(r"`kubectl (exec .* serf members)`", PAGE)[1].split()
 JOIN_RETRY_S = 30
 SEED_WAIT_S = 90  # longer than a seed node waits for the others before it becomes ready alone
 
@@ -59,7 +58,7 @@ def set_secret(namespace, name, data):
 
 
 def alive_members(namespace):
-    return namespace.must(*MEMBERS_COMMAND).count(" alive ")
+    return namespace.serf(WORKLOAD, "members").count(" alive ")
 
 
 def wait_alive_members(namespace, count):
@@ -165,7 +164,7 @@ def test_the_cron_job_rotates_the_key_without_a_rollout(namespaces, ledger, tmp_
     application = route(tmp_path, life.application.container, VARIABLE)
     application.add_rotation(ROTATION.read_text("utf-8").replace("rotate-key ", "rotate-key -settle=3s -wait=3s "))
     application.deploy(namespace)
-    namespace.must(*re.search(r"\$ kubectl (create job .*/shop-.*)", PAGE)[1].split())
+    namespace.must("create", "job", "rotate-now", "--from=cronjob/shop-key-rotation")
     namespace.must("wait", "--for=condition=complete", "job/rotate-now", "--timeout=150s")
     assert "failed" not in namespace.get("job", "rotate-now")["status"]
     assert namespace.wait_one_cluster() == pods
@@ -198,7 +197,7 @@ def test_the_readiness_probe_stops_a_rollout_with_a_wrong_key_until_the_secret_i
     right, wrong = ({"keyring.json": json.dumps([new_key()])} for _ in range(2))
     set_secret(namespace, KEYRING_SECRET, right)
     application = Kustomize(tmp_path, SERVER, KEYRING)
-    application.extend(**example("kustomization.yaml: a readiness probe"))
+    application.extend(components=[recipe_path("readiness")])
     application.deploy(namespace)
     namespace.wait_rolled_out(WORKLOAD)
     old = set(namespace.wait_one_cluster())
@@ -223,7 +222,7 @@ def test_the_recipe_for_the_host_network_joins_the_pods_and_admits_only_the_appl
     set_secret(namespace, VARIABLE_SECRET, {"SERF_AGENT_ENCRYPT_KEY": key})
     application = Kustomize(tmp_path, {**SERVER, "securityContext": {"runAsUser": 10001}}, VARIABLE)
     application.use_host_network()
-    application.extend(**example("kustomization.yaml: the host network"))
+    application.extend(components=[recipe_path("host-network")])
     application.deploy(namespace)
     namespace.wait_rolled_out("daemonset/shop")
 
@@ -267,10 +266,11 @@ def test_no_pod_starts_without_a_key_and_a_job_joins_with_it(namespaces, tmp_pat
     wait_received(namespace, "refreshed")
 
 
-def test_the_manual_s_settings_make_one_cluster_of_two_namespaces(namespaces, tmp_path):
+def test_the_example_s_settings_make_one_cluster_of_two_namespaces(namespaces, tmp_path):
     east, west = (namespaces(name, selector=PODS) for name in ("east", "west"))
-    variables = block_of_page("A seed node outside").replace("10.0.0.11", "serf-sidecar-shop-members.west")
-    values = block_of_page("values.yaml: machines").replace("10.0.0.11", "shop-serf-sidecar-members.east")
+    variables = "\n".join(recipe("machines")["configMapGenerator"][0]["literals"])
+    variables = variables.replace("10.0.0.11", "serf-sidecar-shop-members.west")
+    values = example_text("sidecar/values/machines.yaml").replace("10.0.0.11", "shop-serf-sidecar-members.east")
     keyring = {"keyring.json": json.dumps([new_key()])}
     for namespace, route, settings in (
             (east, Kustomize, re.findall(r"SERF_AGENT_(\w+)=(.*)", variables)),

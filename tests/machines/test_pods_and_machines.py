@@ -1,4 +1,4 @@
-"""Pods join machines from `serf setup`, with the settings of docs/sidecar.md and docs/kubernetes.md.
+"""Pods join machines from `serf setup`, with the settings of examples/sidecar and examples/agents.
 
 The machines are real. A pod is an agent on their bridge, with the environment that the rendered manifests give it."""
 
@@ -14,9 +14,9 @@ from agents import OURS
 from chart import CHART
 from machine import booted, on_each
 from manifests import must, parse, require_tools
-from manual import code_block
 from setup_steps import KEYRING, fresh_site, set_up
-from sidecar import block_of_page, example, services_of, variables_of, with_values, write_application
+from sidecar import (EXAMPLES, example_text, services_of, shop_deployment, variables_of, with_recipe, with_values,
+                     write_application)
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
@@ -41,20 +41,17 @@ def application(machines, tmp_path):
 
 
 def component(directory):
-    settings = example("kustomization.yaml: settings")
-    settings["configMapGenerator"][0]["literals"] = block_of_page("A seed node outside").split()
-    return parse(must("kubectl", "kustomize",
-                      write_application(directory / "shop", "shop", [example("deployment.yaml")], **settings)))
+    path = write_application(directory / "shop", "shop", [shop_deployment()], **with_recipe("machines"))
+    return parse(must("kubectl", "kustomize", path))
 
 
 def library_chart(directory):
-    values, = parse(block_of_page("values.yaml: machines").replace("RELEASE", "shop"))
+    values, = parse(example_text("sidecar/values/machines.yaml").replace("RELEASE", "shop"))
     return with_values(directory, values["cserf-sidecar"], "shop")
 
 
-def serf_chart(directory):
-    (directory / "values.yaml").write_text(code_block("kubernetes.md", "values.yaml: machines"), "utf-8")
-    return parse(must("helm", "template", "serf", CHART, f"--values={directory}/values.yaml",
+def serf_chart(_):
+    return parse(must("helm", "template", "serf", CHART, f"--values={EXAMPLES}/agents/values/machines.yaml",
                       "--set=settings.services.web=http://127.0.0.1:8080/ready"))
 
 

@@ -1,20 +1,19 @@
-"""What the Kubernetes guides say about jobs and autoscaling, with real agents that have the settings on those pages."""
+"""What docs/sidecar.md says about jobs and autoscaling, with real agents that have the settings of its examples."""
 
 import sys
 import time
 
 import pytest
-import yaml
 
-from agents import OURS, listening, timeout_after, wait_until
+from agents import OURS, REPOSITORY, listening, timeout_after, wait_until
 from alert_rules import pending_alerts
 from chart import FLAVORS, rendered
 from diagnosis import findings
 from http_endpoints import Http
 from kube_objects import HTTP_PORT, agent_of, settings
-from manifests import DIRECTORY, must, parse, require_tools
-from manual import code_block, sections
-from sidecar import example, user_workload, variables_of, with_values, write_application
+from manifests import must, parse, require_tools
+from manual import sections
+from sidecar import example, example_values, user_workload, variables_of, with_recipe, with_values, write_application
 
 ABSENCE_GRACE_S = 30
 PROBED_PORT = 8080
@@ -40,9 +39,8 @@ def start_pod(cluster, objects, name, service):
 
 
 def run_recipe(pod, *program):
-    """Starts the container of the page's recipe for a job, with another program."""
-    _, *words, _ = example("deployment.yaml: a job")["command"]
-    return pod.background(*words, *program)
+    """Starts a container whose command is `serf run`."""
+    return pod.background("run", "scheduler", "--", *program)
 
 
 def kinds(agent):
@@ -86,7 +84,7 @@ def test_a_job_that_crashes_keeps_its_containers_running_and_raises_the_document
     containers = [run_recipe(pod, "false") for pod in replicas]
     wait_until(lambda: 'alertname="SerfJobFailing"' in alerts(tmp_path, *replicas), "the alert", timeout_after(20))
     assert [container.poll() for container in containers] == [None, None]
-    assert "`SerfJobFailing`" in sections("sidecar-operations.md")["Run `serf` in the application's container"]
+    assert "`SerfJobFailing`" in sections("sidecar.md")["Run `serf` in the application's container"]
 
 
 # --- scaling to zero ---
@@ -111,8 +109,8 @@ def delete_pod(objects, pod, job):
 @pytest.mark.slow
 def test_with_the_documented_lists_only_a_required_service_is_down_after_scaling_to_zero(cluster, tmp_path):
     require_tools("helm")
-    objects = kustomized_sidecar(tmp_path / "listed", **example("kustomization.yaml: scale to zero"))
-    chart = with_values(tmp_path, example("values.yaml: scale to zero")["cserf-sidecar"])
+    objects = kustomized_sidecar(tmp_path / "listed", **with_recipe("expected"))
+    chart = with_values(tmp_path, example_values("expected")["cserf-sidecar"])
     listing = [start_pod(cluster, objects, "kustomize", "api"), start_pod(cluster, chart, "helm", "api")]
     default = start_pod(cluster, kustomized_sidecar(tmp_path / "default"), "default", "api")
     webs = [start_pod(cluster, objects, f"web-{number}", "web") for number in (1, 2)]
@@ -145,11 +143,11 @@ def test_with_the_documented_lists_only_a_required_service_is_down_after_scaling
 def test_with_the_documented_timeout_a_daemonset_stops_reporting_a_removed_node(cluster, tmp_path):
     """The agents count the timeout's minutes as seconds."""
     require_tools("helm")
-    (tmp_path / "kubernetes").symlink_to(DIRECTORY)
-    (tmp_path / "my-serf").mkdir()
-    (tmp_path / "my-serf/kustomization.yaml").write_text(code_block("kubernetes.md", "tion.yaml: autoscaled nodes"), "utf-8")
-    values = yaml.safe_load(code_block("kubernetes.md", "values.yaml: autoscaled nodes"))
-    forms = {"kustomize": parse(must("kubectl", "kustomize", tmp_path / "my-serf")),
+    (tmp_path / "cserf").symlink_to(REPOSITORY)
+    (tmp_path / "kustomization.yaml").write_text("resources: [cserf/kubernetes/overlays/daemonset]\n"
+                                                 "components: [cserf/examples/agents/components/autoscaled-nodes]\n", "utf-8")
+    values = example("agents/values/autoscaled-nodes.yaml")
+    forms = {"kustomize": parse(must("kubectl", "kustomize", tmp_path)),
              "helm": rendered(tmp_path, values, *FLAVORS["daemonset"]),
              "default": rendered(tmp_path, {}, *FLAVORS["daemonset"])}
     removed = cluster.agent(OURS, "removed", profile="local")

@@ -11,7 +11,7 @@ def rendered(example):
     return parse(must("kubectl", "kustomize", REPOSITORY / "examples" / example))
 
 
-@pytest.mark.parametrize("example", ["webapp", "pod-proxy"])
+@pytest.mark.parametrize("example", ["webapp", "pod-proxy", "sidecar/kustomize", "third-party/kustomize", "agents/custom"])
 def test_an_example_matches_the_schemas(example):
     assert problems(rendered(example)) == []
 

@@ -14,8 +14,11 @@ from chart import CHART, CHOICE, HELMS, SETTINGS, check_same_as_a_file
 from containers import version
 from kube_objects import agent_of, selects, settings, workload
 from manifests import DIRECTORY, must, parse, pod_of, problems, require_tools, tool
-from sidecar import (KEY, KINDS, LIBRARY_CHOICE, PAGE, SELECTED, application_chart, block_of_page, example, services_of,
-                     user_workload, variables_of, with_values, write_kustomization)
+from manual import sections
+from sidecar import (KEY, KINDS, LIBRARY_CHOICE, SELECTED, application_chart, example_text, recipe, recipe_path, services_of,
+                     shop_deployment, user_workload, variables_of, with_values, write_kustomization)
+
+SHARED_COMPONENT = "cserf/kubernetes/components/sidecar"
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -64,13 +67,13 @@ def test_the_component_follows_names_namespace_image_and_settings(tmp_path):
 def test_the_documented_patch_makes_a_tag_of_a_pod_label(tmp_path):
     item = user_workload("Deployment")
     item["spec"]["template"]["metadata"]["labels"]["app.kubernetes.io/version"] = "1.2"
-    objects = kustomized(tmp_path, [item], **example("kustomization.yaml: a tag"))
+    objects = kustomized(tmp_path, [item], components=[SHARED_COMPONENT, recipe_path("version-tag")])
     assert variables_of(objects)["SERF_AGENT_TAG_VERSION"] == "1.2"
 
 
 def test_the_documented_patch_keeps_a_pod_guaranteed(tmp_path):
     resources = agent_of(kustomized(tmp_path, [user_workload("Deployment")],
-                                    **example("kustomization.yaml: Guaranteed")))["resources"]
+                                    components=[SHARED_COMPONENT, recipe_path("guaranteed")]))["resources"]
     assert resources["requests"] == resources["limits"] and set(resources["limits"]) == {"cpu", "memory"}
 
 
@@ -83,11 +86,14 @@ def test_patches_of_the_cluster_label_make_a_separate_cluster(tmp_path):
     assert [item["spec"]["selector"] for item in services_of(objects)] == [{"cserf/cluster": "shop"}] * 2
 
 
-@pytest.mark.parametrize("heading", ["Add the sidecar with kustomize", "Add the sidecar with Helm"])
-def test_adding_the_sidecar_takes_at_most_ten_lines(heading):
-    """Examples whose title has a colon are optional."""
-    blocks = re.findall(r"(?s)```(\w+)\n#[^:\n]*\n(.*?)```", PAGE.partition(f"## {heading}\n")[2].partition("\n## ")[0])
-    added = [line for form, text in blocks for line in text.splitlines() if form == "yaml" or line.startswith("+")]
+@pytest.mark.parametrize("heading, directory", [("Add the sidecar with kustomize", "kustomize"),
+                                                ("Add the sidecar with Helm", "helm")])
+def test_the_manual_adds_the_sidecar_with_at_most_ten_lines_of_the_example(heading, directory):
+    added = []
+    for form, name, text in re.findall(r"(?s)```(\w+)\n# (\S+)\n(.*?)```", sections("sidecar.md")[heading]):
+        shown = [line[1:] if form == "diff" else line for line in text.splitlines()]
+        assert [line for line in example_text(f"sidecar/{directory}/{name}").splitlines() if line in shown] == shown
+        added += [line for line in text.splitlines() if form == "yaml" or line.startswith("+")]
     assert 4 <= len(added) <= 10, added
 
 
@@ -98,7 +104,7 @@ def test_adding_the_sidecar_takes_at_most_ten_lines(heading):
 def test_the_library_chart_renders_the_same_sidecar_as_the_component(tmp_path, helm):
     chart = parse(must(helm, "template", "sidecar", application_chart(tmp_path), LIBRARY_CHOICE, "--namespace=prod"))
     assert problems(chart) == []
-    item = example("deployment.yaml")
+    item = shop_deployment()
     component = kustomized(tmp_path, [item])
 
     def described(objects):
@@ -222,7 +228,8 @@ def test_peers_follow_the_application_and_the_hook_withdraws_it(cluster, applica
 
 def test_the_documented_timeout_lets_a_slow_application_pass(cluster, application, tmp_path):
     application.status, application.delay = 200, 1.5
-    annotations = parse(block_of_page("deployment.yaml: a slow check").replace("8080", str(application.server_port)))[0]
+    services = pod_of(parse(recipe("slow-check")["patches"][0]["patch"])[0])["metadata"]["annotations"]["cserf/services"]
+    annotations = {"cserf/services": services.replace("8080", str(application.server_port))}
     agent, _ = start_sidecar(cluster, tmp_path, annotations)
     wait_until(lambda: agent.members("-service=web"), "the service passes")
 

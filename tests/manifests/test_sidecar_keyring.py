@@ -18,8 +18,8 @@ from key_life import KeyLife, new_key
 from kube_objects import HTTP_PORT, agent_of, workload
 from ledger import APPLICATION, Ledger
 from manifests import must, parse, pod_of, problems, require_tools, tool
-from sidecar import KINDS, example, user_workload, variables_of, write_application
-from sidecar_routes import (KEYRING, KEYRING_COMPONENT, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, SIDECAR_COMPONENT, VARIABLE,
+from sidecar import KINDS, SIDECAR_COMPONENT, example_values, recipe, user_workload, variables_of, write_application
+from sidecar_routes import (KEYRING, KEYRING_COMPONENT, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, VARIABLE,
                             VARIABLE_SECRET, WAITING_COMPONENT, Kustomize, LibraryChart, ThirdPartyChart)
 
 COMPONENTS = [SIDECAR_COMPONENT, KEYRING_COMPONENT]
@@ -114,7 +114,7 @@ def test_the_library_chart_keeps_the_user_s_mounts_and_hides_a_key_from_extra_en
 
 
 @pytest.mark.parametrize("values, reason", [
-    (example("values.yaml: encryption")["cserf-sidecar"], "combined with SERF_AGENT_ENCRYPT_KEY"),
+    (example_values("own-key")["cserf-sidecar"], "combined with SERF_AGENT_ENCRYPT_KEY"),
     ({"settings": {"keyring_file": "/tmp/keys"}}, "combined with SERF_AGENT_KEYRING_FILE"),
     ({"settings": {"encryption": "disabled"}}, "cannot be combined with a key"),
     ({"encryption": {"keyringsecret": "keys"}}, "keyringsecret"), ({"encryption": True}, "encryption")])
@@ -141,9 +141,9 @@ def test_the_rotation_job_is_a_member_with_the_key_that_it_rotates_and_without_s
     assert pod_of(job)["spec"]["containers"][0]["image"] == pod_of(job)["spec"]["initContainers"][0]["image"]
 
 
-@pytest.mark.parametrize("recipe", ["a readiness probe", "the host network"])
-def test_the_library_chart_takes_the_agent_s_part_of_a_patch_as_values(tmp_path, recipe):
-    patch, = parse(example(f"kustomization.yaml: {recipe}")["patches"][0]["patch"])
+@pytest.mark.parametrize("component", ["readiness", "host-network"])
+def test_the_library_chart_takes_the_agent_s_part_of_a_patch_as_values(tmp_path, component):
+    patch, = parse(recipe(component)["patches"][0]["patch"])
     fields, = pod_of(patch)["spec"]["initContainers"]
     chart = LibraryChart(tmp_path, key=KEYRING)
     chart.values["cserf-sidecar"].update(extraEnv=fields.get("env", []), container={

@@ -2,15 +2,14 @@
 
 import ipaddress
 import json
-import re
 
 import pytest
 
 from chart import HELMS
 from manifests import must, parse, problems, require_tools
 from manual import sections
-from sidecar import PAGE
-from sidecar_routes import ROUTES, Kustomize, LibraryChart
+from sidecar import example_text
+from sidecar_routes import POLICIES, ROUTES, Kustomize, LibraryChart
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -61,9 +60,15 @@ def test_a_release_can_limit_the_policies_to_its_own_pods_and_still_admit_the_wh
     assert policies_of(chart.objects(helm)) == expected(cluster="24", app="shop")
 
 
-def test_every_route_of_the_guide_ends_with_a_look_at_the_members():
-    routes = re.findall(r"(?ms)^#+ (?:Add the sidecar with \w+|A \w+ that you cannot edit)\n(.*?)\n\n(?=##)", PAGE)
-    endings = [text.rpartition("\n\n")[2] for text in routes]
-    assert len(endings) == 4 and all("(#check-the-cluster)" in text for text in endings)
-    check = sections("sidecar.md")["Check the cluster"]
-    assert "-- serf members`" in check and "(sidecar-operations.md#network-policies)" in check
+def test_the_manual_names_the_components_and_values():
+    section = sections("sidecar.md")["Network policies"]
+    for direction, (component, value) in POLICIES.items():
+        assert f"| {direction} | `{component}` | `networkPolicy: {{{value}: true}}` |" in section
+
+
+def test_every_route_of_the_guide_leads_to_a_look_at_the_members():
+    page = sections("sidecar.md")
+    routes = [page["Add the sidecar with kustomize"], page["Add the sidecar with Helm"],
+              *example_text("third-party/README.md").split("\n## ")[1:]]
+    assert len(routes) == 4 and all("#check-the-cluster)" in text for text in routes)
+    assert "-- serf members`" in page["Check the cluster"] and "(#network-policies)" in page["Check the cluster"]

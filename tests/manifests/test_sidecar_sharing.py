@@ -1,4 +1,4 @@
-"""The manual's recipes for the sidecar, in a namespace that several applications share.
+"""The examples' recipes for the sidecar, in a namespace that several applications share.
 
 test_real_applications.py follows them on a real cluster."""
 
@@ -12,9 +12,10 @@ import pytest
 from chart import HELMS
 from kube_objects import agent_of, selects, workload
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools, tool
-from sidecar import (KINDS, LIBRARY_CHOICE, PAGE, application_chart, block_of_page, example, services_of, user_workload,
-                     variables_of, with_values, write_application)
-from sidecar_routes import SIDECAR_COMPONENT, WAITING_COMPONENT
+from sidecar import (EXAMPLES, KINDS, LIBRARY_CHOICE, SIDECAR_COMPONENT, application_chart, example, example_text,
+                     example_values, services_of, shop_deployment, user_workload, variables_of, with_recipe, with_values,
+                     write_application)
+from sidecar_routes import WAITING_COMPONENT
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -89,36 +90,34 @@ def test_the_documented_settings_reach_the_agent_in_the_workload_s_namespace(tmp
     item = user_workload("Deployment")
     item["metadata"]["namespace"] = "prod"
     objects = built(write_application(tmp_path / "shop", "shop", [item], namespace="prod",
-                                      **example("kustomization.yaml: settings")))
+                                      **with_recipe("settings")))
     assert {item["metadata"]["namespace"] for item in objects} == {"prod"}
     assert variables_of(objects)["SERF_AGENT_LOG_FORMAT"] == "json" and clusters_of(objects)
 
 
 def test_the_recipe_for_an_outside_seed_keeps_the_discovery_of_the_pods(tmp_path):
-    settings = example("kustomization.yaml: settings")
-    settings["configMapGenerator"][0]["literals"] = block_of_page("A seed node outside").split()
-    values = variables_of(built(write_application(tmp_path / "shop", "shop", [user_workload("Deployment")], **settings)))
+    values = variables_of(built(write_application(tmp_path / "shop", "shop", [user_workload("Deployment")],
+                                                  **with_recipe("machines"))))
     assert values["SERF_AGENT_RETRY_JOIN"].split(",") == [values["SERF_DISCOVERY_ADDRESS"], "10.0.0.11"]
     assert values["SERF_AGENT_LABEL"] == "prod/shop"
+    advice = example_text("sidecar/components/machines/kustomization.yaml")
     for key in ("reconnect_timeout", "tombstone_timeout"):
-        assert f"`{key}` (`{values['SERF_AGENT_' + key.upper()]}`)" in PAGE
+        assert f'"{key}": "{values["SERF_AGENT_" + key.upper()]}"' in advice
 
 
 @pytest.mark.parametrize("place", [{}, {"namespace": "prod"}], ids=["without a namespace", "with a namespace"])
 def test_a_workload_that_cannot_be_edited_gets_the_agent_through_a_component_but_not_a_patch(tmp_path, place):
-    label = example("label/kustomization.yaml: your component")
-    recipe = {**example("kustomization.yaml: a third party's workload"), **place}
-    original = example("deployment.yaml")
+    label = example("third-party/kustomize/label/kustomization.yaml")
+    original = example("third-party/kustomize/upstream/deployment.yaml")
     original["metadata"].update(place)
-    del original["metadata"]["labels"], pod_of(original)["metadata"]["annotations"]
-    directory = write_application(tmp_path / "component", "shop", [original], **recipe)
-    for name, content in (("label", label), ("upstream", {"resources": ["deployment.yaml"]})):
-        (directory / name).mkdir()
-        (directory / name / "kustomization.yaml").write_text(json.dumps(content), "utf-8")
-    (directory / "deployment.yaml").rename(directory / "upstream/deployment.yaml")
+    directory = write_application(tmp_path / "component", "shop", [original],
+                                  **example("third-party/kustomize/kustomization.yaml"), **place)
+    for name in ("label", "upstream"):
+        shutil.copytree(EXAMPLES / "third-party/kustomize" / name, directory / name)
+    (directory / "deployment.yaml").replace(directory / "upstream/deployment.yaml")
     objects = built(directory)
     assert variables_of(objects)["SERF_AGENT_LABEL"] == "prod/shop"
-    assert objects == built(write_application(tmp_path / "edited", "shop", [example("deployment.yaml")], **place))
+    assert objects == built(write_application(tmp_path / "edited", "shop", [shop_deployment()], **place))
 
     patched = workload(built(write_application(tmp_path / "patch", "shop", [original], patches=label["patches"])))
     assert patched["metadata"]["labels"] == {"cserf/sidecar": "true"} and "initContainers" not in pod_of(patched)["spec"]
@@ -140,7 +139,7 @@ def test_with_encryption_every_kind_of_pod_requires_its_key(tmp_path, component,
 
 
 def test_with_encryption_the_library_chart_requires_the_same_key(tmp_path):
-    assert key_references(with_values(tmp_path, example("values.yaml: encryption")["cserf-sidecar"])) == [
+    assert key_references(with_values(tmp_path, example_values("own-key")["cserf-sidecar"])) == [
         {"secretKeyRef": {"name": "shop-serf-sidecar-secrets", "key": "SERF_AGENT_ENCRYPT_KEY"}}]
 
 
@@ -148,7 +147,7 @@ def test_with_encryption_the_library_chart_requires_the_same_key(tmp_path):
 def test_a_subchart_gets_its_key_only_from_the_values_under_its_own_name(tmp_path, helm):
     application_chart(tmp_path / "charts")
     (tmp_path / "Chart.yaml").write_text("apiVersion: v2\nname: site\nversion: 1.0.0\n", "utf-8")
-    encryption = example("values.yaml: encryption")
+    encryption = example_values("own-key")
     (tmp_path / "values.yaml").write_text(json.dumps({"shop": encryption}), "utf-8")
     assert len(key_references(parse(must(helm, "template", "my", tmp_path)))) == 1
     (tmp_path / "values.yaml").write_text(json.dumps(encryption), "utf-8")
@@ -167,10 +166,9 @@ def test_the_component_can_come_from_a_git_url(tmp_path):
     git = ["git", "-C", repository, "-c", "user.name=test", "-c", "user.email=test@example.org"]
     for words in (["init"], ["add", "."], ["commit", "--message=components"], ["tag", "COMMIT"]):
         subprocess.run([*git, *words], check=True, capture_output=True)
-    url, = example("kustomization.yaml: from Git")["components"]
+    url = f"file://{repository}//kubernetes/components/app-sidecar?ref=COMMIT"
     items = [user_workload("Deployment")]
-    remote = write_application(tmp_path / "remote", "shop", items,
-                               components=[url.replace("https://git.example", f"file://{tmp_path}")])
+    remote = write_application(tmp_path / "remote", "shop", items, components=[url])
     (remote / "cserf").unlink()
     assert built(remote) == built(write_application(tmp_path / "local", "shop", items))
 
@@ -188,7 +186,7 @@ def test_the_pod_monitor_finds_the_sidecars_of_both_recipes(tmp_path):
     assert sorted(item["kind"] for item in monitoring) == ["ConfigMap", "PodMonitor", "PrometheusRule"]
     assert not identities(monitoring) & identities(built(DIRECTORY / "overlays/monitoring"))
     monitor = next(item["spec"] for item in monitoring if item["kind"] == "PodMonitor")
-    component = built(write_application(tmp_path / "mine", "shop", [example("deployment.yaml")]))
+    component = built(write_application(tmp_path / "mine", "shop", [shop_deployment()]))
     for objects in (component, with_values(tmp_path, {}, release="shop")):
         labels = pod_of(workload(objects))["metadata"]["labels"]
         assert selects(monitor["selector"], labels) and labels[monitor["jobLabel"]] == "shop"

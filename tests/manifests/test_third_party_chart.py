@@ -1,4 +1,4 @@
-"""The manual's values for a chart that you cannot edit stay in step with the library chart.
+"""The values in examples/third-party stay in step with the library chart.
 
 test_real_gitops.py runs them on a real cluster."""
 
@@ -8,10 +8,10 @@ import pytest
 
 from kube_objects import agent_of, fields, workload
 from manifests import must, parse, pod_of, problems
-from sidecar import LIBRARY, block_of_page, example, services_of, third_party_chart, variables_of, with_values
+from sidecar import LIBRARY, example, example_text, example_values, services_of, third_party_chart, variables_of, with_values
 
-VALUES, SERVICE = "values.yaml: a third party's chart", "service.yaml: a third party's chart"
-# What the manual leaves out for brevity. The image has the same group.
+VALUES, SERVICE = "third-party/helm/values.yaml", "third-party/helm/service.yaml"
+# What the example leaves out for brevity. The image has the same group.
 OMITTED_VARIABLES = {"SERF_AGENT_TAG_ZONE", "CSERF_NAMESPACE"}
 OMITTED_FIELDS = ("/imagePullPolicy", "/ports/serf-tcp/", "/ports/serf-udp/", "/ports/serf-http/protocol",
                   "/securityContext/runAsGroup")
@@ -29,7 +29,7 @@ def pasted(tmp_path):
 
 @pytest.fixture
 def library(tmp_path):
-    return with_values(tmp_path, {"cluster": "shop", **example("values.yaml: encryption")["cserf-sidecar"]})
+    return with_values(tmp_path, {"cluster": "shop", **example_values("own-key")["cserf-sidecar"]})
 
 
 def test_the_container_is_that_of_the_library_chart(pasted, library):
@@ -52,11 +52,12 @@ def test_the_service_finds_pods_as_the_library_s_headless_service_does(library):
 
 
 def test_the_values_and_the_service_take_at_most_28_lines():
-    assert len((block_of_page(VALUES) + block_of_page(SERVICE)).splitlines()) <= 28
+    lines = (example_text(VALUES) + example_text(SERVICE)).splitlines()
+    assert len([line for line in lines if not line.lstrip().startswith("#")]) <= 28
 
 
-def test_the_library_s_readme_has_the_includes_of_the_manual():
+def test_the_library_s_readme_has_the_includes_of_the_example():
     readme = (LIBRARY / "README.md").read_text("utf-8").replace("\\|", "|")
-    manual = block_of_page("templates/deployment.yaml") + block_of_page("templates/serf.yaml")
-    includes = [line.strip() for line in manual.splitlines() if "include" in line]
+    templates = example_text("sidecar/helm/templates/deployment.yaml") + example_text("sidecar/helm/templates/serf.yaml")
+    includes = [line.strip() for line in templates.splitlines() if "include" in line]
     assert len(includes) == 3 and all(line in readme for line in includes)

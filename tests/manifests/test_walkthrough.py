@@ -3,6 +3,7 @@ what those that need one name is there."""
 
 import os
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -13,8 +14,9 @@ from containers import version
 from kube_objects import agent_of
 from manifests import DIRECTORY, TOOLS, must, parse, require_tools
 
-PAGES = ("docs/kubernetes.md", "docs/containers.md", "docs/encryption.md", "docs/from-serf.md", "kubernetes/README.md",
-         "kubernetes/helm/serf/README.md")
+PAGES = ("docs/kubernetes.md", "docs/sidecar.md", "docs/encryption.md", "docs/from-serf.md", "kubernetes/README.md",
+         "kubernetes/helm/serf/README.md", "examples/agents/README.md", "examples/sidecar/README.md",
+         "examples/third-party/README.md")
 TEXT = "".join((REPOSITORY / page).read_text("utf-8") for page in PAGES)
 BLOCKS = [block.splitlines() for block in re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL)]
 # A command at a root prompt counts as one with sudo.
@@ -41,6 +43,8 @@ def directory(tmp_path_factory):
     made = tmp_path_factory.mktemp("tree")
     for name in ("kubernetes", "tools", "docs", "Makefile", "meson.build"):
         (made / name).symlink_to(REPOSITORY / name)
+    for name in ("agents", "sidecar"):  # Helm writes the dependency into the chart.
+        shutil.copytree(REPOSITORY / "examples" / name, made / "examples" / name)
     (made / "programs").mkdir()
     (made / "programs/serf").symlink_to(OURS.path)
     return made
@@ -93,7 +97,7 @@ def test_the_kubernetes_page_removes_each_deployment_before_the_next():
     installed = None
     for command in re.findall(r"(?m)^\$ (.*)", (REPOSITORY / "docs/kubernetes.md").read_text("utf-8")):
         if match := re.match(r"(?:kubectl apply -k|helm install) (\S+)", command):
-            assert installed is None or (installed, match[1]) == ("kubernetes/base", "my-serf"), command
+            assert installed is None or (installed, match[1]) == ("kubernetes/base", "examples/agents/custom"), command
             installed = match[1]
         elif match := re.match(r"(?:kubectl delete -k|helm uninstall) (\S+)", command):
             assert installed == match[1], command
@@ -101,20 +105,27 @@ def test_the_kubernetes_page_removes_each_deployment_before_the_next():
     assert installed is None
 
 
-def test_the_kustomization_on_the_kubernetes_page_builds_where_it_is_saved(directory):
-    path, content = re.search(r"(?s)```yaml\n# (\S+)\n(.*?)```", TEXT).groups()
-    (directory / path).parent.mkdir()
-    (directory / path).write_text(content, "utf-8")
-    assert "SERF_AGENT_LOG_LEVEL: debug" in must("kubectl", "kustomize", (directory / path).parent)
+def test_the_custom_kustomization_changes_a_setting(directory):
+    assert "SERF_AGENT_LOG_LEVEL: debug" in must("kubectl", "kustomize", directory / "examples/agents/custom")
 
 
-@pytest.mark.parametrize("resource, kind, field", [("base", "Deployment", "podIP"),
-                                                   ("overlays/daemonset", "DaemonSet", "hostIP")])
-def test_the_patches_for_another_gossip_port_change_it_everywhere(directory, resource, kind, field):
-    patch = re.search(r"(?s)```yaml\n(patches:[^`]*SERF_POD_IP.*?)```", TEXT)[1].replace("Deployment", kind)
-    (directory / kind).mkdir()
-    (directory / kind / "kustomization.yaml").write_text(f"resources: [../kubernetes/{resource}]\n{patch}", "utf-8")
-    objects = parse(must("kubectl", "kustomize", directory / kind))
+def with_component(directory, resource, component):
+    path = directory / f"{component}-{resource.replace('/', '-')}"
+    path.mkdir()
+    (path / "kustomization.yaml").write_text(
+        f"resources: [../kubernetes/{resource}]\ncomponents: [../examples/agents/components/{component}]\n", "utf-8")
+    return parse(must("kubectl", "kustomize", path))
+
+
+def test_the_component_for_http_admits_another_namespace_to_the_http_port(directory):
+    policy, = (item["spec"] for item in with_component(directory, "base", "allow-http") if item["kind"] == "NetworkPolicy")
+    assert [rule["from"] for rule in policy["ingress"] if rule["ports"] == [{"protocol": "TCP", "port": 7374}]] == [
+        [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "observability"}}}]]
+
+
+@pytest.mark.parametrize("resource, field", [("base", "podIP"), ("overlays/daemonset", "hostIP")])
+def test_the_component_for_another_gossip_port_changes_it_everywhere(directory, resource, field):
+    objects = with_component(directory, resource, "gossip-port")
     variables = agent_of(objects)["env"]
     assert {"name": "SERF_AGENT_BIND", "value": ":7947"} in variables
     assert [port["containerPort"] for port in agent_of(objects)["ports"][:2]] == [7947, 7947]

@@ -1,8 +1,7 @@
-"""Applications with the sidecar, written as the manual tells users to write them."""
+"""Applications with the sidecar, made of the files in examples/sidecar."""
 
 import copy
 import json
-import re
 import shutil
 
 from agents import REPOSITORY
@@ -12,8 +11,8 @@ from manifests import DIRECTORY, must, parse, pod_of, problems
 
 LIBRARY = DIRECTORY / "helm/cserf-sidecar"
 THIRD_PARTY_DEPLOYMENT = REPOSITORY / "tests/support/third_party_deployment.tpl"
-PAGES = ("docs/sidecar.md", "docs/sidecar-operations.md", "docs/encryption.md")
-PAGE = "\n".join((REPOSITORY / page).read_text("utf-8") for page in PAGES)
+EXAMPLES = REPOSITORY / "examples"
+SIDECAR_COMPONENT = "cserf/kubernetes/components/app-sidecar"
 LIBRARY_CHOICE = CHOICE.replace("settings.", "cserf-sidecar.settings.")
 KEY = {"SERF_AGENT_ENCRYPT_KEY": "T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s="}
 KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
@@ -44,43 +43,66 @@ def write_kustomization(directory, items, **more):
     return directory
 
 
-def block_of_page(title):
-    """Returns the example in the manual that starts with this comment. Of a diff, it returns the new version."""
-    form, text = re.search(rf"(?s)```(\w+)\n# {re.escape(title)}\n(.*?)```", PAGE).groups()
-    return re.sub(r"(?m)^[+ ]", "", text) if form == "diff" else text
+def example_text(path):
+    """Returns a file of examples/, for a project that has this source tree in the directory `cserf`."""
+    text = (EXAMPLES / path).read_text("utf-8")
+    return text.replace("file://../../../", "file://../cserf/").replace("../../../kubernetes/", "cserf/kubernetes/")
 
 
-def example(title):
-    return parse(block_of_page(title))[0]
+def example(path):
+    return parse(example_text(path))[0]
+
+
+def shop_deployment():
+    return example("sidecar/kustomize/deployment.yaml")
+
+
+def recipe(name):
+    """Returns the content of a component in examples/sidecar/components."""
+    return example(f"sidecar/components/{name}/kustomization.yaml")
+
+
+def recipe_path(name):
+    return f"cserf/examples/sidecar/components/{name}"
+
+
+def with_recipe(name):
+    """Returns the fields of a kustomization that lists this component after the sidecar."""
+    return {"components": [SIDECAR_COMPONENT, recipe_path(name)]}
+
+
+def example_values(name):
+    return example(f"sidecar/values/{name}.yaml")
 
 
 def write_application(directory, name, items, **more):
-    """The manual's first recipe, for the application `name`. `more` replaces fields of the kustomization."""
+    """examples/sidecar/kustomize, for the application `name`. `more` replaces fields of the kustomization."""
     directory.mkdir()
     (directory / "cserf").symlink_to(REPOSITORY)
     (directory / "deployment.yaml").write_text("\n---\n".join(map(json.dumps, items)), "utf-8")
-    (directory / "serf.yaml").write_text(block_of_page("serf.yaml").replace("shop", name), "utf-8")
-    (directory / "kustomization.yaml").write_text(json.dumps({**example("kustomization.yaml"), **more}), "utf-8")
+    (directory / "serf.yaml").write_text(example_text("sidecar/kustomize/serf.yaml").replace("shop", name), "utf-8")
+    content = {**example("sidecar/kustomize/kustomization.yaml"), **more}
+    (directory / "kustomization.yaml").write_text(json.dumps(content), "utf-8")
     return directory
 
 
 def application_chart(directory, library=LIBRARY):
-    """A user's chart, made of the examples in the manual."""
+    """A copy of examples/sidecar/helm, with the library in its charts/."""
     chart = directory / "shop"
     (chart / "templates").mkdir(parents=True)
     (chart / "charts").mkdir()
     (shutil.copytree if library.is_dir() else shutil.copy)(library, chart / "charts" / library.name)
-    (chart / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n" + block_of_page("Chart.yaml"), "utf-8")
-    for name in ("templates/deployment.yaml", "templates/serf.yaml"):
-        (chart / name).write_text(block_of_page(name), "utf-8")
+    for name in ("Chart.yaml", "templates/deployment.yaml", "templates/serf.yaml"):
+        (chart / name).write_text(example_text(f"sidecar/helm/{name}"), "utf-8")
     return chart
 
 
 def running_chart(directory, container, library=LIBRARY):
-    """The manual's chart with two replicas of this container. Like the library's Services, they name their namespace."""
+    """The example chart with two replicas of this container. Like the library's Services, they name their namespace."""
     chart = application_chart(directory, library)
+    dependencies = "".join(example_text("sidecar/helm/Chart.yaml").partition("dependencies:")[1:])
     for name, old, new in (
-            ("Chart.yaml", block_of_page("Chart.yaml"), ""),  # The library can be of another version than the manual's.
+            ("Chart.yaml", dependencies, ""),  # The library can be of another version than the example's.
             ("templates/deployment.yaml", "{name: shop, image: shop}", json.dumps(container)),
             ("templates/deployment.yaml", "\nspec:\n", '\n  {{- if ne .Release.Namespace "default" }}\n'
              "  namespace: {{ .Release.Namespace }}\n  {{- end }}\nspec:\n  replicas: 2\n  minReadySeconds: 5\n")):
@@ -90,7 +112,7 @@ def running_chart(directory, container, library=LIBRARY):
 
 
 def third_party_chart(directory, container):
-    """A chart that knows nothing of cserf, and has the values that the manual relies on."""
+    """A chart that knows nothing of cserf, and has the values that examples/third-party relies on."""
     chart = directory / "third-party"
     (chart / "templates").mkdir(parents=True)
     (chart / "Chart.yaml").write_text("apiVersion: v2\nname: third-party\nversion: 1.0.0\n", "utf-8")

@@ -1,23 +1,21 @@
-"""One application by each of the three routes of docs/sidecar.md, with the manual's recipes for keys and network policies."""
+"""One application by each of the three routes of docs/sidecar.md, with the examples' recipes for keys and network policies."""
 
 import json
-import re
 import tempfile
 from pathlib import Path
 
 from agents import REPOSITORY
 from manifests import must, parse, pod_of
-from sidecar import PAGE, application_chart, block_of_page, example, third_party_chart, write_application
+from sidecar import (SIDECAR_COMPONENT, application_chart, example, example_text, example_values, recipe, shop_deployment,
+                     third_party_chart, write_application)
 
 REPLICAS = 3
 KEYRING, VARIABLE = "a keyring", "a variable"  # the two ways in which a key reaches the agent
 KEYRING_SECRET, VARIABLE_SECRET = "shop-serf-sidecar-keyring", "shop-serf-sidecar-secrets"
 ROTATION = REPOSITORY / "examples/sidecar-key-rotation.yaml"
-SIDECAR_COMPONENT, KEYRING_COMPONENT, WAITING_COMPONENT = (
-    f"cserf/kubernetes/components/{name}" for name in ("app-sidecar", "sidecar-keyring", "sidecar-encryption"))
-# {direction: (its component, its values)}
-POLICIES = {direction: (component, parse(values)[0])
-            for direction, component, values in re.findall(r"(?m)^\| (\w+gress) \| `(.*?)` \| `(.*?)` \|$", PAGE)}
+KEYRING_COMPONENT, WAITING_COMPONENT = (f"cserf/kubernetes/components/sidecar-{name}" for name in ("keyring", "encryption"))
+# {direction: (its component, its value under networkPolicy)}
+POLICIES = {"Ingress": ("sidecar-allow-ingress", "allowIngress"), "Egress": ("sidecar-allow-egress", "allowEgress")}
 
 
 def as_variables(settings):
@@ -34,7 +32,7 @@ def replace_in(path, old, new):
 class Route:
     """The Deployment `shop` in the cluster `shop`. `key` is VARIABLE, KEYRING, or None to disable encryption. `allowed` has
     the directions in which a policy allows gossip. Each route can return its `objects`, and `deploy` them to a real namespace.
-    `add_rotation` adds the text of ROTATION in the way that the page describes for the route."""
+    `add_rotation` adds the text of ROTATION in the way that its comment describes for the route."""
 
     def __init__(self, directory, container=None, key=None, settings=(), allowed=()):
         self.directory = Path(tempfile.mkdtemp(dir=directory))
@@ -44,12 +42,12 @@ class Route:
 
 class Kustomize(Route):
     def write(self, container, key, settings, allowed):
-        item = example("deployment.yaml")
+        item = shop_deployment()
         item["spec"]["replicas"] = REPLICAS
         pod_of(item)["spec"]["containers"] = [container]
-        components = example("kustomization.yaml")["components"] + [KEYRING_COMPONENT] * (key == KEYRING)
+        components = [SIDECAR_COMPONENT] + [KEYRING_COMPONENT] * (key == KEYRING)
         components += [f"cserf/kubernetes/components/{POLICIES[direction][0]}" for direction in allowed]
-        generator, = example("kustomization.yaml: settings")["configMapGenerator"]
+        generator, = recipe("settings")["configMapGenerator"]
         generator["literals"] = list(map("=".join, as_variables(settings).items()))
         self.path = write_application(self.directory / "shop", "shop", [item], components=components,
                                       configMapGenerator=[generator] if settings else [])
@@ -105,15 +103,14 @@ class LibraryChart(Chart):
         replace_in(template, "\nspec:\n", f"\nspec:\n  replicas: {REPLICAS}\n")
         volumes = '      volumes:\n        {{- include "cserf-sidecar.volumes" . | nindent 8 }}\n' if key == KEYRING else ""
         replace_in(template, "{name: shop, image: shop}\n", f"{json.dumps(container)}\n{volumes}")
-        self.values = {None: {"cserf-sidecar": {}}, VARIABLE: example("values.yaml: encryption"),
+        self.values = {None: {"cserf-sidecar": {}}, VARIABLE: example_values("own-key"),
                        KEYRING: {"cserf-sidecar": {"encryption": {"keyringSecret": KEYRING_SECRET}}}}[key]
         self.values["cserf-sidecar"]["settings"] = settings
         for direction in allowed:
-            self.values["cserf-sidecar"].setdefault("networkPolicy", {}).update(POLICIES[direction][1]["networkPolicy"])
+            self.values["cserf-sidecar"].setdefault("networkPolicy", {})[POLICIES[direction][1]] = True
 
     def add_rotation(self, text):
-        name = f"templates/{ROTATION.name}"
-        (self.path / name).write_text(text + block_of_page(name), "utf-8")
+        (self.path / "templates" / ROTATION.name).write_text(text + example_text("sidecar/key-rotation.tpl"), "utf-8")
 
 
 class ThirdPartyChart(Chart):
@@ -123,7 +120,7 @@ class ThirdPartyChart(Chart):
         self.path = third_party_chart(self.directory, container)
         replace_in(self.path / "templates/deployment.yaml", "replicas: 2", f"replicas: {REPLICAS}")
         replace_in(self.path / "templates/deployment.yaml", "\n    spec:\n", "\n    spec:\n      hostname: shop\n")
-        self.values = example("values.yaml: a third party's chart")
+        self.values = example("third-party/helm/values.yaml")
         agent, = self.values["extraInitContainers"]
         if key != VARIABLE:
             agent["env"] = [entry for entry in agent["env"] if not entry["name"].startswith("SERF_AGENT_ENCRYPT")]
@@ -133,9 +130,9 @@ class ThirdPartyChart(Chart):
             self.values["extraVolumes"] = [{"name": "keys", "secret": {"secretName": KEYRING_SECRET}},
                                            {"name": "copy", "emptyDir": {"medium": "Memory"}}]
         agent["env"] += [{"name": name, "value": value} for name, value in as_variables(settings).items()]
-        self.others = [example("service.yaml: a third party's chart")]
+        self.others = [example("third-party/helm/service.yaml")]
         if allowed:
-            policy = example("networkpolicy.yaml: a third party's chart")
+            policy = example("third-party/helm/networkpolicy.yaml")
             policy["spec"]["policyTypes"] = [each for each in policy["spec"]["policyTypes"] if each in allowed]
             self.others.append(policy)
 

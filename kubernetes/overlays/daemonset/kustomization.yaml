@@ -1,9 +1,9 @@
 # One member per node, on the host network. Network policies do not apply there, so do not disable encryption.
 # RPC uses a Unix socket in the pod, and HTTP listens on loopback only. Probes run `serf health` in the pod.
 #
-# If port 7374 of the node is in use, change the two settings that contain it. If 7946 is in use, set
-# SERF_AGENT_BIND=:7947 and both `containerPort` to 7947, and advertise the port as docs/kubernetes.md shows. With the
-# key-rotation component, do the same for its pod, and change the two ports 7946 in its NetworkPolicy.
+# If port 7374 of the node is in use, change the two settings that contain it. If 7946 is in use, add the component
+# examples/agents/components/gossip-port. With the key-rotation component, make the same changes to its pod, and change
+# the two ports 7946 in its NetworkPolicy.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

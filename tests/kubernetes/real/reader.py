@@ -16,9 +16,6 @@ class Reader:
         self.commands = re.findall(r"(?m)^ *\$ (.*)$", text)
         for name in ("kubernetes", "examples"):
             (directory / name).symlink_to(REPOSITORY / name)
-        for path, content in re.findall(r"(?s)```yaml\n# (\S+)\n(.*?)```", text):
-            (directory / path).parent.mkdir(exist_ok=True)
-            (directory / path).write_text(content, "utf-8")
         (directory / "bin").mkdir()
         (directory / "bin/serf").symlink_to(OURS.path)
         (directory / "shell-state").touch()

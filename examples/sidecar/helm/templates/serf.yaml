@@ -1,0 +1,1 @@
+{{ include "cserf-sidecar.services" . }}

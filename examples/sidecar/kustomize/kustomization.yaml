@@ -1,0 +1,5 @@
+resources:
+  - deployment.yaml
+  - serf.yaml
+components:
+  - ../../../kubernetes/components/app-sidecar
