@@ -208,15 +208,17 @@ struct rpc_client *client_open(const struct client_options *options, uint64_t de
                                struct buffer *advice)
 {
     bool given = options->address != default_address;
+    const char *auth_key = options->auth_key;
+    if (!given && *auth_key == '\0') /* A pod's hook has only the agent's own variables. */
+        auth_key = getenv_or("SERF_AGENT_RPC_AUTH", "");
     if (!given && default_agent_skips_port())
-        return open_set_up_agent(options->auth_key, deadline, failure, error, advice);
-    struct rpc_client *client =
-        rpc_client_open_until(given ? options->address : RPC_ADDRESS_DEFAULT, options->auth_key,
-                              deadline, failure, error, advice);
+        return open_set_up_agent(auth_key, deadline, failure, error, advice);
+    struct rpc_client *client = rpc_client_open_until(
+        given ? options->address : RPC_ADDRESS_DEFAULT, auth_key, deadline, failure, error, advice);
     if (given)
         return client;
     if (!client && failure->code == RPC_OPEN_CONNECTION_REFUSED)
-        return open_package_socket(options->auth_key, deadline, failure, error, advice);
+        return open_package_socket(auth_key, deadline, failure, error, advice);
     snprintf(default_address, sizeof default_address, RPC_ADDRESS_DEFAULT);
     return client;
 }

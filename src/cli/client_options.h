@@ -61,7 +61,8 @@ bool client_options_format(struct client_options *options, const char *format);
 void client_exit_on_interrupt(int status, const char *words);
 
 /* Makes one attempt to connect and authenticate, like rpc_client_open_until, and prints nothing. If
- * no address was given, it looks for the agent as default_agent.h describes. */
+ * no address was given, it looks for the agent as default_agent.h describes, and the token
+ * defaults to SERF_AGENT_RPC_AUTH. */
 struct rpc_client *client_open(const struct client_options *options, uint64_t deadline,
                                struct rpc_open_failure *failure, struct buffer *error,
                                struct buffer *advice);

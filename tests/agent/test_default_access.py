@@ -8,7 +8,7 @@ import json
 import pytest
 
 import package_script
-from agents import OURS, run
+from agents import OURS, environment, run
 from default_access import ADDRESS, IMAGE, KEY, Access, Machine
 from namespace import NEEDS_ROOT, can_switch_user
 from users import OTHER_USER, as_user, entrypoint, host_network, kubelet_hosts, rootless_network
@@ -100,3 +100,18 @@ def test_a_remote_client_with_the_token_may_do_everything(machine, tmp_path):
     assert machine.start(entrypoint(tmp_path), **WITH_KEY, SERF_AGENT_RPC_ADDR="0.0.0.0:7373", SERF_AGENT_RPC_AUTH="sesame")
     assert machine.rights(machine.on_other_host, f"-rpc-addr={ADDRESS}:7373", "-rpc-auth=sesame") == "controls"
     assert machine.rights(machine.on_other_host, f"-rpc-addr={ADDRESS}:7373") == "nothing"
+
+
+def test_a_command_in_the_agents_container_uses_its_token_but_sends_it_to_no_other_address(machine, tmp_path):
+    """A sidecar's preStop hook has only the variables of the agent."""
+    own = {"SERF_AGENT_RPC_AUTH": "sesame"}
+    assert machine.start(entrypoint(tmp_path), SERF_AGENT_RPC_ADDR="0.0.0.0:7373", **own)
+
+    def succeeds(*flags, **variables):
+        return run(OURS, "maint", *flags, "-enable", env=environment(**variables)).returncode == 0
+    assert succeeds(**own)
+    assert not succeeds()
+    assert not succeeds(**own, SERF_RPC_AUTH="wrong")
+    assert not succeeds(**own, SERF_RPC_ADDR=f"{ADDRESS}:7373")
+    assert not succeeds(f"-rpc-addr={ADDRESS}:7373", **own)
+    assert succeeds(f"-rpc-addr={ADDRESS}:7373", SERF_RPC_AUTH="sesame")
