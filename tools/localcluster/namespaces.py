@@ -38,7 +38,7 @@ class NamespaceNetwork:
         kernel.set_network("ipv4/ip_forward", 1)
         kernel.set_network("ipv4/conf/all/forwarding", 1)
         kernel.set_network("ipv4/conf/all/send_redirects", 0)
-        self._ip(["link set lo up", f"addr add {self.service}/32 dev lo"])
+        self._ip(["link set lo up", f"addr replace {self.service}/32 dev lo"])
 
     def _probe(self):
         return pods.Pod(0, "probe", f"{self.pod_prefix}.0.2")

@@ -58,7 +58,7 @@ class KubernetesCluster:
         self.environment = {
             "PATH": f"{PROGRAMS}/bin:{PROGRAMS}/debian/usr/bin:{TOOLS}/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "HOME": str(directory), "KUBECONFIG": f"{directory}/admin.conf"}
-        self._hosts, self._groups = {}, []
+        self._hosts, self._wired, self._groups = {}, [], []
         self._volume_numbers = itertools.count(1)
         self._network = NamespaceNetwork()
 
@@ -74,6 +74,7 @@ class KubernetesCluster:
 
     def _start_host(self, host, arguments):
         self._network.add(host)
+        self._wired.append(host)
         program = HERE / ("node" if host.name in self.nodes else host.name)
         self._hosts[host.name] = self._network.start(
             host, [str(program), host.address, *map(str, arguments)], self.environment,
@@ -174,5 +175,7 @@ class KubernetesCluster:
         for host in self._hosts.values():
             host.kill()
             host.wait()
+        for host in self._wired:  # The next cluster in this network namespace needs the same links.
+            self._network.remove(host)
         for group in self._groups:
             wait_until(lambda group=group: control_groups.remove(group), f"{group} is empty")
