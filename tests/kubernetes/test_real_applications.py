@@ -393,7 +393,7 @@ def test_one_worker_runs_the_job_through_a_rollout_a_scale_down_and_a_lost_node(
     ledger = deploy_consumer(namespace, tmp_path, alive)
 
     def settled_runner(replicas, other_than=()):
-        """Waits long enough for the job to move to the newest pod, which starts no job in its first seconds."""
+        """Waits for enough tasks that the newest pod, which starts no job in its first seconds, could have taken the job."""
         namespace.wait_rolled_out("deployment/webapp")
         wait_until(lambda: len(namespace.get("pods")["items"]) == replicas, "the old pods are gone")
         runner = ledger.wait_runner(other_than, tasks=30, seconds=timeout_after(20))
