@@ -99,6 +99,25 @@ def test_a_majority_job_never_runs_twice_whatever_restarts(start, job, procedure
     assert_job_returns_without_overlap(job, machines, old_watch)
 
 
+def test_a_watch_that_restarts_before_its_agent_is_started_again(cluster, job):
+    """Guards restart_watch, without which such a machine would silently stop being a candidate in the tests above."""
+    with Watches() as watch:
+        machine = Machine(cluster, "db-1", next_host(), [], job, watch, [])
+        (job.directory / "over").touch()
+        machine.start_watch(KEY)
+        old_watch = machine.watches[KEY]
+
+        def start_agent_after_an_error():
+            while machine.watches[KEY] is old_watch or not machine.watches[KEY].lines():
+                yield
+            machine.start_agent()
+
+        job.wait_runner([machine.agent])
+        machine.agent.kill()
+        restart_in_order([start_agent_after_an_error(), restart_watch(machine, KEY, SIGTERM)], 0)
+        assert machine.watches[KEY].lines()[0] in ("first", "not-first")
+
+
 @pytest.mark.slow
 def test_a_majority_job_never_runs_twice_if_its_tag_cannot_be_restored(start, job):
     machines = start(MAJORITY)

@@ -24,10 +24,10 @@ def restart_agent(machine, number):
 
 
 def restart_watch(machine, key, number):
-    """Like a service manager, tries again if the new watch finds no agent."""
+    """Like a service manager, tries again if the new watch finds no agent. It prints that error on standard output."""
     old = machine.watches[key]
     old.process.send_signal(number)
-    while (watch := machine.watches[key]) is old or not watch.lines():
+    while (watch := machine.watches[key]) is old or not {"first", "not-first"} & set(watch.lines()):
         if watch.process.poll() is not None:
             machine.start_watch(key)
         yield
