@@ -228,6 +228,7 @@ void checker_started(struct checker *checker, uint64_t now, uint32_t member, uin
     memset(checker->instances[member].clocks, 0, sizeof checker->instances[member].clocks);
     checker->instances[member].started = now;
     checker->instances[member].agreed_at = 0;
+    checker->instances[member].has_met_peer = false;
     checker->moved = checker->moved || moved;
     checker->last_start = now;
     checker->checked[CHECK_FAILURES] = false;
@@ -497,6 +498,9 @@ void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer
         note_departure(checker, type, subject);
     } else if (type == MEMBER_EVENT_JOIN) {
         check_resurrection(checker, now, viewer, subject, before);
+        if (viewer != subject)
+            checker->instances[viewer].has_met_peer = checker->instances[subject].has_met_peer =
+                true;
     } else if (type == MEMBER_EVENT_UPDATE) {
         check_update(checker, now, viewer, subject);
     }
@@ -580,7 +584,9 @@ void checker_last_tags(struct checker *checker, uint64_t now, uint32_t viewer, u
     uint64_t leave_began = checker->instances[subject].leave_began;
     if (truth->truth != TRUTH_LEFT || !checker->instances[subject].has_left_by_itself)
         return;
-    bool is_stale = tag_version % TAG_VERSIONS != truth->tag_version;
+    /* Nothing can tell a viewer of an instance that started and left without any contact. */
+    bool is_stale = tag_version % TAG_VERSIONS != truth->tag_version &&
+                    checker->instances[subject].has_met_peer;
     bool is_witness =
         truth->witnesses > 0 && checker->instances[viewer].started + join_allowance < leave_began;
     checker->instances[subject].has_witness |= is_witness;
