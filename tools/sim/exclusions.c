@@ -277,17 +277,20 @@ static void require_exclusions(struct simulation *simulation, const struct machi
     uint64_t since = simulation->exclusions->outage_since;
     struct observed_machine *observed = &simulation->exclusions->machines[viewer->number];
     uint64_t *judged_at = &observed->judged_at;
-    if (since == 0 || *judged_at == since || viewer->failover_time == 0 || viewer->foreign ||
-        simulation->now <= since + viewer->failover_time)
+    if (since == 0 || *judged_at == since || viewer->failover_time == 0 || viewer->foreign)
+        return;
+    /* A machine that has been declared failed meanwhile was still lost, and has taken its time. */
+    if (observed->counted_at != since)
+        observed->most_beyond = view_outage(simulation, viewer).beyond;
+    observed->counted_at = since;
+    if (simulation->now <= since + viewer->failover_time)
         return;
     struct outage_view view = view_outage(simulation, viewer);
-    bool is_promised = view.beyond > 0 && !view.is_disturbed &&
-                       (view.reachable > 0 || view.beyond == 1) &&
-                       view.beyond + view.slower < REACHABILITY_SUCCESSORS_MAX;
-    /* A machine that has been declared failed meanwhile has still taken its time. */
-    if (observed->counted_at != since || observed->most_beyond < view.beyond)
+    if (observed->most_beyond < view.beyond)
         observed->most_beyond = view.beyond;
-    observed->counted_at = since;
+    bool is_promised = view.beyond > 0 && !view.is_disturbed &&
+                       (view.reachable > 0 || observed->most_beyond == 1) &&
+                       view.beyond + view.slower < REACHABILITY_SUCCESSORS_MAX;
     if (is_promised &&
         simulation->now <= since + time_to_exclude(simulation, viewer, observed->most_beyond))
         return;
