@@ -183,10 +183,13 @@ static void check_end(const struct world *world, const struct pipeline *pipeline
     check_summary(pipeline);
     if (has_succeeded)
         check_success(world, pipeline);
-    for (size_t i = pipeline->first; i < pipeline->end; i++)
+    for (size_t i = pipeline->first; i < pipeline->end; i++) {
+        /* If the machine dies before its new agent has answered, the failure must be detected first. */
+        uint64_t limit = SECONDS(5) + (world->machines[i].down_since ? DETECTION_NS : 0);
         require(!pipeline->visits[i].interrupted_at ||
-                    world->now < pipeline->visits[i].interrupted_at + SECONDS(5),
+                    world->now < pipeline->visits[i].interrupted_at + limit,
                 "a restart in mid-turn is reported promptly");
+    }
     if (!must_succeed(world, pipeline, scenario))
         return;
     require(has_succeeded, "a good rollout succeeds");
