@@ -116,4 +116,4 @@ def nestjs_pm2(deployment):
                    cwd=directory, check=True)
     deployment.variables.update(PM2_DISCRETE_MODE="true", PM2_DISABLE_VERSION_CHECK="true")
     # Each replica has a PM2 of its own, whose sockets need a short path.
-    return "env", f"PM2_HOME={directory.parent}/{{port}}", "node", str(pm2), "start", "ecosystem.config.cjs"
+    return "env", f"PM2_HOME={directory.parent}/{{port}}", "node", str(pm2), "start", "--no-auto-exit", "ecosystem.config.cjs"

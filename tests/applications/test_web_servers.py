@@ -82,7 +82,7 @@ def test_a_server_that_shuts_down_lets_the_job_finish_its_task(deployment, serve
     deployment.write("hold", "")
     time.sleep(0.5)  # The current task may be past the point where it looks for that file.
     replica.process.terminate()
-    time.sleep(7)  # longer than a failure would allow, and than PM2 waits by default
+    time.sleep(10)  # longer than a failure would allow, and than PM2 waits before it kills or signals again
     assert deployment.ledger.entries()[-1][1] == "begin"
     (deployment.directory / "hold").unlink()
     assert replica.process.wait(TIMEOUT_S) == 0

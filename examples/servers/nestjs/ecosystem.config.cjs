@@ -1,4 +1,7 @@
-// pm2-runtime start ecosystem.config.cjs
+// pm2-runtime start --no-auto-exit ecosystem.config.cjs
+//
+// Without that flag, PM2 sends a second SIGINT when a shutdown has taken about 8 seconds. Like a second Ctrl-C, that ends the
+// wait for the job's running task.
 module.exports = {
   apps: [{
     name: "shop",
