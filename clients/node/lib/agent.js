@@ -4,6 +4,7 @@
 const { once } = require("node:events");
 const http = require("node:http");
 const { parseAddress, parseToken } = require("./address.js");
+const { defaultAddress } = require("./default-agent.js");
 const { TooLargeError, UnavailableError, refusalError, toCserfError } = require("./errors.js");
 const { Pipeline } = require("./pipeline.js");
 const { within } = require("./timers.js");
@@ -15,6 +16,7 @@ const BODY_SIZE_MAX = 65536; // the agent's limit, beyond which it may disconnec
 // Each query in progress has a connection, and a busy server needs a turn of its event loop to open one.
 const IDLE_CONNECTIONS_MAX = 32;
 const IDLE_TIMEOUT_MS = 30_000;
+const LOOKUP_INTERVAL_MS = 1000; // Finding the default agent reads files, which is too slow for every request.
 
 /**
  * Builds a request's URL. An array repeats its parameter, and undefined omits it.
@@ -111,15 +113,31 @@ function directPool(options) {
 class Agent {
   #pool = directPool({ keepAlive: true, maxFreeSockets: IDLE_CONNECTIONS_MAX, timeout: IDLE_TIMEOUT_MS });
   #pipeline;
-  #endpoint;
+  #given;
+  /** @type {{ endpoint: ReturnType<typeof parseAddress>, time: number } | undefined} */
+  #found;
   #headers;
 
-  /** @param {string} address @param {string} token */
+  /** @param {string | undefined} address @param {string} token */
   constructor(address, token) {
-    this.#endpoint = { ...parseAddress(address), autoSelectFamily: true };
+    this.#given = address ? parseAddress(address) : undefined;
     this.#headers = { Host: "localhost", Authorization: `Bearer ${Buffer.from(parseToken(token)).toString("latin1")}` };
-    const endpoint = this.#endpoint;
-    this.#pipeline = new Pipeline("socketPath" in endpoint ? { path: endpoint.socketPath } : endpoint, this.#headers);
+    this.#pipeline = new Pipeline(() => {
+      const endpoint = this.#endpoint();
+      return "socketPath" in endpoint ? { path: endpoint.socketPath } : endpoint;
+    }, this.#headers);
+  }
+
+  #endpoint() {
+    return { ...(this.#given ?? this.#findEndpoint()), autoSelectFamily: true };
+  }
+
+  #findEndpoint() {
+    const time = performance.now();
+    if (!this.#found || time - this.#found.time >= LOOKUP_INTERVAL_MS) {
+      this.#found = { endpoint: parseAddress(defaultAddress()), time };
+    }
+    return this.#found.endpoint;
   }
 
   /**
@@ -164,7 +182,7 @@ class Agent {
    * @param {(response: http.IncomingMessage) => Promise<T>} consume
    */
   async #request(options, body, timeoutMs, consume) {
-    const request = http.request({ ...this.#endpoint, ...options });
+    const request = http.request({ ...this.#endpoint(), ...options });
     try {
       const response = await receive(timeoutMs, new Promise((resolve, reject) => {
         request.on("response", resolve).on("error", reject).end(body);

@@ -1,6 +1,8 @@
 // The client's errors. index.d.ts lists their codes.
 "use strict";
 
+const { connectionFix } = require("./default-agent.js");
+
 class CserfError extends Error {
   /** @param {string} message @param {string} code @param {ErrorOptions} [options] */
   constructor(message, code, options) {
@@ -41,10 +43,11 @@ function isRetryable({ code }) {
  */
 function toCserfError(error) {
   if (error instanceof CserfError) return error;
-  const { message, syscall } = error?.errors?.[0] ?? error ?? {}; // "localhost" can fail at two addresses.
+  const first = error?.errors?.[0] ?? error ?? {}; // "localhost" can fail at two addresses.
+  const { message, syscall } = first;
   const options = { cause: error };
   if (syscall === "connect" || syscall === "getaddrinfo") {
-    return new UnavailableError(`cannot reach the agent: ${message}; start it, or check SERF_RPC_ADDR`, "unreachable", options);
+    return new UnavailableError(`cannot reach the agent: ${message}; ${connectionFix(first)}`, "unreachable", options);
   }
   return new UnavailableError(`lost the connection to the agent: ${message}`, "disconnected", options);
 }

@@ -25,7 +25,7 @@ class Pipeline {
   #endpoint;
   #headers;
 
-  /** @param {net.NetConnectOpts} endpoint @param {Record<string, string>} headers */
+  /** @param {() => net.NetConnectOpts} endpoint @param {Record<string, string>} headers */
   constructor(endpoint, headers) {
     this.#endpoint = endpoint;
     this.#headers = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`).join("");
@@ -58,7 +58,7 @@ class Pipeline {
 
   #connect() {
     // Only the ticker keeps the process alive, so an idle connection does not.
-    const socket = net.connect(this.#endpoint).setNoDelay().setEncoding("latin1").unref();
+    const socket = net.connect(this.#endpoint()).setNoDelay().setEncoding("latin1").unref();
     /** @param {unknown} error */
     const fail = (error) => {
       if (socket === this.#socket) this.close(toCserfError(error));

@@ -12,6 +12,7 @@ from urllib.parse import quote, urlencode
 
 from ._address import parse_address, parse_token
 from ._connection import SILENCE_TIMEOUT_S, Connection
+from ._default_agent import DEFAULT_ADDRESS, connection_fix, default_address
 from ._errors import TooLargeError, UnavailableError
 from ._messages import Record
 from ._threads import green_library, lock
@@ -51,9 +52,10 @@ def _resolve(host: str, port: int) -> Sequence[tuple[Any, ...]]:
 class Agent:
     """The agent's address and token, and a few keep-alive connections to it."""
 
-    def __init__(self, address: str, token: str) -> None:
-        self._endpoint = parse_address(address)
-        self.address = address.strip()
+    def __init__(self, address: str | None, token: str) -> None:
+        self._is_given = bool(address)
+        self.address = (address or DEFAULT_ADDRESS).strip()  # the one that was last tried
+        parse_address(self.address)
         self._headers = f"Host: localhost\r\nAuthorization: Bearer {parse_token(token)}\r\n"
         self._idle: list[Connection] = []
 
@@ -108,15 +110,18 @@ class Agent:
             connection.close()  # The agent has closed it.
 
     def connect(self) -> Connection:
+        name = self.address if self._is_given else default_address()
+        self.address = name
+        endpoint = parse_address(name)
         try:
-            if isinstance(self._endpoint, str):
-                return Connection(socket.AF_UNIX, self._endpoint)
+            if isinstance(endpoint, str):
+                return Connection(socket.AF_UNIX, endpoint)
             # "localhost" can have two addresses, of which the agent listens on one.
-            *others, last = _resolve(*self._endpoint)
+            *others, last = _resolve(*endpoint)
             for family, *_, address in others:
                 with contextlib.suppress(OSError):
                     return Connection(family, address)
             return Connection(last[0], last[4])
         except OSError as error:
-            raise UnavailableError(f"cannot reach the agent at {self.address}: {error}; "
-                                   "start it, or check SERF_RPC_ADDR", "unreachable") from error
+            raise UnavailableError(f"cannot reach the agent at {name}: {error}; {connection_fix(name, error)}",
+                                   "unreachable") from error

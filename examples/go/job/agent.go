@@ -20,12 +20,7 @@ import (
 	"time"
 )
 
-const (
-	silenceTimeout = 5 * time.Second // The agent sends a heartbeat every two seconds.
-	defaultPort    = "7373"
-	setupSocket    = "/var/lib/serf/rpc.sock"
-	runtimeSocket  = "/run/cserf/rpc.sock" // where that agent listens while its disk is full
-)
+const silenceTimeout = 5 * time.Second // The agent sends a heartbeat every two seconds.
 
 var (
 	unixAddress    = regexp.MustCompile(`^unix:.*\D`) // "unix:7373" is a port of the host "unix".
@@ -44,17 +39,21 @@ func (r *refusal) Error() string {
 
 type agent struct {
 	network   string
-	addresses []string // in the order in which they are tried
+	addresses []string // in the order in which they are tried; none for the default agent
 	token     string
 }
 
-// newAgent takes an address of the form HOST:PORT, [IPV6]:PORT or unix:PATH.
+// newAgent takes an address of the form HOST:PORT, [IPV6]:PORT or unix:PATH, or none.
 func newAgent(address, token string) (*agent, error) {
-	address = cleaned(firstOf(address, os.Getenv("SERF_RPC_ADDR"), "127.0.0.1:"+defaultPort))
+	address = firstOf(address, os.Getenv("SERF_RPC_ADDR"))
 	token = firstOf(cleaned(firstOf(token, os.Getenv("SERF_RPC_AUTH"))), "none")
 	if controlPattern.MatchString(token) {
 		return nil, errors.New("the agent's token contains a control character, which HTTP cannot send")
 	}
+	if address == "" {
+		return &agent{token: token}, nil
+	}
+	address = cleaned(address)
 	if address == "unix:"+setupSocket {
 		return &agent{"unix", []string{setupSocket, runtimeSocket}, token}, nil
 	}
@@ -93,15 +92,27 @@ func cleaned(text string) string {
 	return text
 }
 
+func (a *agent) route() (network string, addresses []string) {
+	switch {
+	case a.addresses != nil:
+		return a.network, a.addresses
+	case usesDefaultPort():
+		return "tcp", []string{defaultAddress}
+	default:
+		return "unix", []string{setupSocket, runtimeSocket}
+	}
+}
+
 func (a *agent) dial(ctx context.Context) (net.Conn, error) {
+	network, addresses := a.route()
 	var first error
-	for _, address := range a.addresses {
-		connection, err := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, a.network, address)
+	for _, address := range addresses {
+		connection, err := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, network, address)
 		if err == nil {
 			return connection, nil
 		}
 		if first == nil {
-			first = err
+			first = withFix(err, network, address)
 		}
 	}
 	return nil, first

@@ -1,0 +1,68 @@
+"""Finds the agent if no address is given, by the same rule as the serf command.
+
+The default port comes first, and then the socket of the installed agent. After `serf setup`, that
+agent has left the port, and any local user can take it. A token or a job must not end up there.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import re
+from pathlib import Path
+
+DEFAULT_ADDRESS = "127.0.0.1:7373"
+_STATE_DIRECTORY = "/var/lib/serf"
+_SOCKET = f"{_STATE_DIRECTORY}/rpc.sock"
+_RUNTIME_SOCKET = "/run/cserf/rpc.sock"  # where the agent listens while its disk is full
+_CLUSTER_FILE = "/etc/serf/cluster.json"
+_SETUP_COPY = f"/var/lib/serf-setup{_CLUSTER_FILE}"
+
+# The kernel's notation: any address or 127.0.0.1 in either byte order, and port 7373.
+_DEFAULT_PORT = re.compile(rb"(0+|\w*0100007F|\w*7F000001):1CCD")
+_LISTEN = b"0A"
+
+_ACCESS_FIX = 'see "Give an application access" in the HTTP API\'s manual'
+
+
+def default_address() -> str:
+    """Call it for each connection, because the agent may start, or be set up, after the application."""
+    try:
+        agent_user = os.stat(f"{_STATE_DIRECTORY}/.").st_uid
+    except OSError:
+        return DEFAULT_ADDRESS
+    path = next(filter(os.path.exists, (_SOCKET, _RUNTIME_SOCKET)), None)
+    if _is_set_up():
+        owners = _port_owners()
+        uses_port = bool(owners) and owners <= {os.geteuid(), agent_user}
+    else:
+        uses_port = not path or bool(_port_owners())
+    return DEFAULT_ADDRESS if uses_port else f"unix:{path or _SOCKET}"
+
+
+def connection_fix(address: str, error: OSError) -> str:
+    """Says what to do about a failure to connect."""
+    if address.startswith("unix:") and isinstance(error, PermissionError):
+        return f"let this user open the socket: {_ACCESS_FIX}"
+    fix = "start it, or check SERF_RPC_ADDR"
+    if address == DEFAULT_ADDRESS and os.path.isdir(_STATE_DIRECTORY) and not os.access(_STATE_DIRECTORY, os.X_OK):
+        return f"{fix}; after serf setup, it listens on {_SOCKET}, which this user may not open: {_ACCESS_FIX}"
+    return fix
+
+
+def _is_set_up() -> bool:
+    with contextlib.suppress(OSError):
+        return os.path.exists(_SETUP_COPY) or f'"unix:{_SOCKET}"'.encode() in Path(_CLUSTER_FILE).read_bytes()
+    return False
+
+
+def _port_owners() -> set[int]:
+    """Returns the users who listen on the default port. The kernel lists listeners before connections."""
+    owners: set[int] = set()
+    for table in "tcp", "tcp6":
+        with contextlib.suppress(OSError), open(f"/proc/self/net/{table}", "rb") as lines:
+            rows = map(bytes.split, itertools.islice(lines, 1, None))
+            listeners = itertools.takewhile(lambda row: row[3] == _LISTEN, rows)
+            owners.update(int(row[7]) for row in listeners if _DEFAULT_PORT.fullmatch(row[1]))
+    return owners

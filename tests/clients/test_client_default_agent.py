@@ -1,0 +1,140 @@
+"""Without an address, the clients and the Go package find the agent that the serf command finds."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from agents import OURS, REPOSITORY, TIMEOUT_S, environment, next_host, wait_until
+from namespace import NEEDS_ROOT, NOBODY, can_switch_user
+
+SOCKET = "/var/lib/serf/rpc.sock"
+# Each stands for the job in its argument. Only a test's own files are under /var/lib.
+PROGRAMS = {
+    "python": ["/usr/bin/python3", "-c", "import sys, time; sys.path.append('/var/lib/clients/python'); import cserf\n"
+               "cserf.connect().job(sys.argv[1], lambda stopping: stopping.wait()); time.sleep(999)"],
+    "node": ["node", "-e", "require('/var/lib/clients/node').connect().then((cluster) => "
+             "cluster.job(process.argv[1], { start() {}, stop() {} }))"],
+    "go": ["/var/lib/driver"],
+}
+GO_PROGRAM = """package main
+import ("context"; "os"; "driver/job")
+func work(ctx context.Context) error { <-ctx.Done(); return nil }
+func main() { job.Run(context.Background(), os.Args[1], job.Options{}, work) }
+"""
+
+
+@pytest.fixture(scope="module")
+def go_program(tmp_path_factory):
+    if not shutil.which("go"):
+        pytest.skip("go is not installed: tools/install-packages slow-test")
+    module = tmp_path_factory.mktemp("go")
+    shutil.copytree(REPOSITORY / "examples/go/job", module / "job")
+    (module / "main.go").write_text(GO_PROGRAM)
+    for command in ["mod", "init", "driver"], ["build", "-o", "driver"]:
+        subprocess.run(["go", *command], cwd=module, check=True)
+    return module / "driver"
+
+
+class Machine:
+    """Runs programs that see a directory of the test as /var/lib."""
+
+    def __init__(self, cluster, directory, language):
+        self.cluster, self.directory, self.language = cluster, directory, language
+        (directory / "serf").mkdir(parents=True)
+        (directory / "serf").chmod(0o750)
+        shutil.copytree(REPOSITORY / "clients", directory / "clients", ignore=shutil.ignore_patterns("node_modules"))
+        shutil.copy(OURS.path, directory / "program")
+
+    def command(self, user, *words):
+        return ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /var/lib && cd / && exec "$@"', self.directory,
+                "setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", *words]
+
+    def start(self, user, *words, **variables):
+        log = self.cluster.new_path("process", ".log")
+        with open(log, "wb") as output:
+            process = subprocess.Popen(self.command(user, *words), env=environment(**variables), stdout=output, stderr=output)
+        self.cluster.cleanup.callback(process.wait)
+        self.cluster.cleanup.callback(process.kill)
+        return log
+
+    def members(self, *flags, user=0):
+        return subprocess.run(self.command(user, "/var/lib/program", "members", *flags), env=environment(), text=True,
+                              capture_output=True, timeout=TIMEOUT_S, check=False).stdout
+
+    def start_agent(self, name, address="127.0.0.1:7373", user=0):
+        self.start(user, "/var/lib/program", "agent", f"-node={name}", f"-bind={next_host()}", f"-rpc-addr={address}")
+        wait_until(lambda: name in self.members(f"-rpc-addr={address}"), f"{name} listens")
+
+    def start_application(self, job="backup", user=0, **variables):
+        return self.start(user, *PROGRAMS[self.language], job, **variables)
+
+    def set_up(self):
+        (self.directory / "serf-setup/etc/serf").mkdir(parents=True)
+        (self.directory / "serf-setup/etc/serf/cluster.json").touch()
+
+    def assert_finds(self, name, job="backup", user=0):
+        """The agent that the serf command finds has this name, and the application has reached it too."""
+        wait_until(lambda: (f"job:{job}" in (seen := self.members(user=user)), seen), f"{name} has the job")
+        assert self.members(user=user).startswith(name)
+
+
+@pytest.fixture(params=["python", "node", pytest.param("go", marks=pytest.mark.slow)])
+def machine(request, cluster, tmp_path):
+    if not can_switch_user():
+        pytest.skip(NEEDS_ROOT)
+    made = Machine(cluster, tmp_path / "lib", request.param)
+    if request.param == "go":
+        shutil.copy(request.getfixturevalue("go_program"), made.directory)
+    return made
+
+
+def wait_log(log, text):
+    wait_until(lambda: (text in log.read_text(), log.read_text()), f"the application logs {text!r}")
+
+
+def test_an_application_finds_a_socket_that_appears_after_it_has_started(machine):
+    wait_log(machine.start_application(), "127.0.0.1:7373")
+    machine.start_agent("packaged", f"unix:{SOCKET}")
+    machine.assert_finds("packaged")
+
+
+def test_after_setup_another_users_listener_on_the_default_port_is_passed_over(machine):
+    machine.start_agent("packaged", f"unix:{SOCKET}")
+    machine.start_agent("foreign", user=NOBODY)
+    machine.start_application("before")
+    machine.assert_finds("foreign", "before")
+    machine.set_up()
+    machine.start_application("after")
+    machine.assert_finds("packaged", "after")
+    machine.start_application("unprivileged", user=NOBODY)
+    machine.assert_finds("foreign", "unprivileged", NOBODY)
+
+
+@pytest.mark.parametrize("user", [0, NOBODY], ids=["application", "agent"])
+def test_after_setup_a_listener_of_the_applications_or_the_agents_user_still_comes_first(machine, user):
+    machine.set_up()
+    os.chown(machine.directory / "serf", NOBODY, NOBODY)
+    machine.start_agent("packaged", f"unix:{SOCKET}", NOBODY)
+    machine.start_agent("own", user=user)
+    machine.start_application()
+    machine.assert_finds("own")
+
+
+def test_a_given_address_is_never_replaced_by_the_socket(machine):
+    machine.set_up()
+    machine.start_agent("packaged", f"unix:{SOCKET}")
+    wait_log(machine.start_application(SERF_RPC_ADDR="127.0.0.1:7373"), "127.0.0.1:7373")
+    assert "job:" not in machine.members()
+
+
+@pytest.mark.parametrize("directory_mode", [0o750, 0o755], ids=["directory", "socket"])
+def test_a_user_without_access_is_told_how_to_get_it(machine, directory_mode):
+    machine.set_up()
+    machine.start_agent("packaged", f"unix:{SOCKET}")
+    (machine.directory / "serf").chmod(directory_mode)
+    log = machine.start_application(user=NOBODY)
+    wait_log(log, "Give an application access")
+    assert SOCKET in log.read_text()
+    assert "## Give an application access\n" in (REPOSITORY / "docs/http-api.md").read_text()
