@@ -234,6 +234,17 @@ def test_a_scope_outlives_the_drain_even_after_another_service_was_removed(site)
     assert re.search(r"(?s)is in maintenance.*Stopped serf-drain.*Stopping container.scope", journal_of_a_reboot(site.lb))
 
 
+def test_a_connection_that_stays_open_ends_the_drain_within_the_units_time_limit(site):
+    form_cluster(site.lb)
+    set_up(site.lb, "service web 8000")
+    site.lb.must("sudo systemd-run --unit=app busybox httpd -f -p 8000 -h /srv/web")
+    site.lb.must("sudo systemd-run --unit=app-user bash -c 'until exec 3<>/dev/tcp/127.0.0.1/8000; do sleep 1; done; sleep 999'")
+    site.lb.wait("ss -Htn state established 'sport = :8000' | grep .")
+    journal = journal_of_a_reboot(site.lb)
+    assert re.search(r"(?s)port 8000 still had connections.*serf-drain.service: Deactivated successfully.*Stopping app.service",
+                     journal), journal
+
+
 def test_a_machine_drains_while_a_job_from_its_boot_is_still_running(site):
     machine = site.webs[1]
     form_cluster(machine)

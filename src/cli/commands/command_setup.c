@@ -85,6 +85,7 @@ static const struct subcommand {
     {"handle-deploy", "drain wait", " NAME", 1, deploy_handle},
     {"request-deploy", "", " NAME VERSION", 2, deploy_request},
     {"serve-deploy", "deploy timeout", " NAME", 1, deploy_serve},
+    {"finish-drain", "", "", 0, shutdown_drain_finish},
     {"run-catch-up", "timeout", " NAME", 1, catch_up_unit_run},
     {"check-proxy", "listen", " NAME", 1, proxy_check},
     {"prepare-proxy", "cert listen sticky tcp template trust", " NAME", 1, proxy_prepare},

@@ -53,6 +53,7 @@ setup_subcommand setup_proxy;                /* setup_proxy.c */
  * and check-proxy, so later releases must keep them. */
 setup_subcommand deploy_handle;                           /* deploy_handler.c */
 setup_subcommand deploy_request, deploy_serve;            /* deploy_socket.c */
+setup_subcommand shutdown_drain_finish;                   /* shutdown_drain.c */
 setup_subcommand catch_up_unit_run;                       /* catch_up_unit.c */
 setup_subcommand proxy_check;                             /* proxy_health.c */
 setup_subcommand proxy_prepare, proxy_reload, proxy_sync; /* proxy_units.c */
