@@ -12,8 +12,9 @@
 #define AGENT_TIMEOUT_NONE INT64_MAX /* the default of the option: no limit */
 
 #define AGENT_TIMEOUT_HELP                                                                         \
-    "  -agent-timeout=DURATION   Exit with status 1 if the agent is unavailable for\n"             \
-    "                            this long. 0 exits at once. Default: wait forever.\n"
+    "  -agent-timeout=DURATION   Once connected, exit with status 1 if the agent is\n"             \
+    "                            unavailable for this long. 0 exits at once. Default:\n"           \
+    "                            keep reconnecting.\n"
 
 #define AGENT_TIMEOUT_NEGATIVE "-agent-timeout must not be negative."
 

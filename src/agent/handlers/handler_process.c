@@ -47,10 +47,16 @@ static void respond(struct handler_process *process, struct span output)
 {
     const struct event_handlers_config *config = &process->shared->config;
     BUFFER(error, 1024);
-    if (!config->respond(config->context, process->event->query, output, &error))
-        agent_log_printf(config->log, LOG_LEVEL_WARN,
-                         "agent: Failed to respond to query 'query: %.*s': %s",
-                         SPAN_PRINT(buffer_span(&process->event->name)), buffer_text(&error));
+    if (config->respond(config->context, process->event->query, output, &error))
+        return;
+    agent_log_printf(config->log, LOG_LEVEL_WARN,
+                     "agent: Failed to respond to query 'query: %.*s': %s",
+                     SPAN_PRINT(buffer_span(&process->event->name)), buffer_text(&error));
+    if (error.code == ERROR_MESSAGE_TOO_LARGE) /* the line above is Serf's, and programs match it */
+        agent_log_printf(
+            config->log, LOG_LEVEL_WARN,
+            "agent: Shorten the handler's output of %zu bytes, or raise query_response_size_limit",
+            output.size);
 }
 
 /* An exit status does not show that the agent itself has stopped the handler. The line about that

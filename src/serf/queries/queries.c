@@ -145,9 +145,11 @@ static bool relay_answer(struct serf *serf, const struct open_query *query, stru
     buffer_append_span(&message, answer);
     if (message.failed || encoded.failed)
         return buffer_refuse(error, "out of memory");
-    if (message.size > serf->config.query_response_size_limit)
+    if (message.size > serf->config.query_response_size_limit) {
+        error->code = ERROR_MESSAGE_TOO_LARGE;
         return buffer_refuse(error, "relayed response exceeds limit of %u bytes",
                              serf->config.query_response_size_limit);
+    }
     uint32_t helpers[RELAY_FACTOR_MAX];
     uint32_t count = member_table_pick(&serf->core.table, &serf->core.random, query->relay_factor,
                                        helpers, may_relay, serf);
