@@ -28,7 +28,10 @@ struct agent_view {
     const struct tag_keys *tag_keys;
     bool ignores_other_tags; /* set by the caller: a change of those does not make the view stale */
 
+    const char *job_tag; /* set by the caller, or NULL. Borrowed. */
+
     bool is_shutting_down, is_cut_off; /* see JOBS_HALTED_KEY */
+    uint64_t runner_stopped_by;        /* of that job, or 0; see MISSING_RUNNERS_SECTION */
 
     enum member_list_state reported; /* by the agent */
     uint64_t fingerprint;            /* of the agent's member counters */

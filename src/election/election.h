@@ -81,6 +81,7 @@ struct election_input {
     bool has_lease;       /* a quorum has confirmed this member as the leader */
     bool is_running;      /* and it has not been told to stop */
     bool is_only_drained; /* see member_is_only_drained; its -tag filters match too */
+    bool misses_runner; /* the agent has seen a claim vanish, perhaps before this election began */
 };
 
 /* Set the first five fields and zero the rest. */

@@ -30,6 +30,11 @@
 #define JOBS_HALTED_SHUTDOWN "shutdown"
 #define JOBS_HALTED_CUT_OFF  "cut-off"
 
+/* While a runner that has vanished may still be stopping, the agent's stats have this section. It maps
+ * the job's tag to the remaining duration, which a `serf run` that has just started cannot know. */
+#define MISSING_RUNNERS_SECTION "missing_runners"
+#define MISSING_RUNNERS_ANY_JOB "*" /* the key for those that the agent could not record by job */
+
 #define CUT_OFF_TEXT "this node is cut off from the other nodes and from the Kubernetes API server"
 
 enum {

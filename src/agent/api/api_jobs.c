@@ -220,6 +220,11 @@ const char *api_server_jobs_halted(const struct api_server *server)
     return server ? local_jobs_halted(server->jobs) : NULL;
 }
 
+bool api_server_list_missing_runners(const struct api_server *server, struct text_map *waits)
+{
+    return !server || local_jobs_list_missing_runners(server->jobs, waits, loop_now());
+}
+
 bool api_server_holds_tag(const struct api_server *server, struct span key)
 {
     return server && local_jobs_hold_tag(server->jobs, key);

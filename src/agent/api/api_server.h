@@ -70,8 +70,10 @@ void api_server_stop_jobs(struct api_server *server, loop_callback *done, void *
 /* Undoes that, after `done` has been called. */
 void api_server_resume_jobs(struct api_server *server);
 
-/* See local_jobs_halted, local_jobs_hold_tag, local_jobs_refused_tags and local_jobs_warnings. */
+/* See local_jobs_halted, local_jobs_list_missing_runners, local_jobs_hold_tag, local_jobs_refused_tags
+ * and local_jobs_warnings. */
 const char *api_server_jobs_halted(const struct api_server *server);
+bool api_server_list_missing_runners(const struct api_server *server, struct text_map *waits);
 bool api_server_holds_tag(const struct api_server *server, struct span key);
 struct text_map api_server_refused_tags(const struct api_server *server);
 struct text_map api_server_job_warnings(const struct api_server *server);

@@ -348,6 +348,14 @@ const char *local_jobs_halted(const struct local_jobs *jobs)
     return jobs->is_shutting_down ? JOBS_HALTED_SHUTDOWN : NULL;
 }
 
+bool local_jobs_list_missing_runners(const struct local_jobs *jobs, struct text_map *waits,
+                                     uint64_t now)
+{
+    struct member_view self;
+    serf_local_member(jobs->serf, &self);
+    return lost_claims_list_missing(&jobs->lost_claims, self.name, waits, now);
+}
+
 bool local_jobs_hold_tag(const struct local_jobs *jobs, struct span key)
 {
     const struct local_job *job = local_jobs_find(jobs, key);

@@ -122,6 +122,10 @@ bool local_jobs_are_handed_over(const struct local_jobs *jobs, uint64_t now);
 /* Returns the value of JOBS_HALTED_KEY, which is a static string, or NULL if jobs may run. */
 const char *local_jobs_halted(const struct local_jobs *jobs);
 
+/* See lost_claims_list_missing. */
+bool local_jobs_list_missing_runners(const struct local_jobs *jobs, struct text_map *waits,
+                                     uint64_t now);
+
 /* Returns whether this module has set the tag. */
 bool local_jobs_hold_tag(const struct local_jobs *jobs, struct span key);
 

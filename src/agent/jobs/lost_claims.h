@@ -11,7 +11,7 @@
 #include "text_map.h"
 
 enum {
-    LOST_CLAIMS_MAX = 1024,  /* jobs at a time; further losses count against all jobs */
+    LOST_CLAIMS_MAX = 1024,  /* at a time; further losses count against all jobs */
     CLAIMED_JOBS_MAX = 4096, /* further jobs count as claimed only while their claim is listed */
 };
 
@@ -33,6 +33,12 @@ bool lost_claims_has_seen(const struct lost_claims *claims, struct span tag);
 
 /* Returns when the runners of this job whose claims were lost must have stopped, or 0. */
 uint64_t lost_claims_clear_at(const struct lost_claims *claims, struct span tag);
+
+/* Fills `waits` as MISSING_RUNNERS_SECTION describes. A runner is no longer missing once its member
+ * shows the job's tag again (election_misses_runner). The claims of the member `self` are left out, or
+ * a `serf run` whose agent leaves would wait for its own job. Returns false if memory runs out. */
+bool lost_claims_list_missing(const struct lost_claims *claims, struct span self,
+                              struct text_map *waits, uint64_t now);
 
 void lost_claims_fini(struct lost_claims *claims);
 

@@ -31,6 +31,8 @@
 #define TAG_TIMEOUT_NS   (10 * NANOSECONDS_PER_S)
 #define LEASE_TIMEOUT_NS (LEASE_ROUND_NS + AGENT_SILENCE_NS)
 #define REFETCH_NS       (30 * NANOSECONDS_PER_S) /* Serf agents drop records without telling */
+/* How long the only candidate shows that its job has stopped, which is five rounds of gossip. */
+#define LONE_HANDOVER_NS NANOSECONDS_PER_S
 
 enum { RECONNECT_INTERVAL_MS = 200, REASON_SIZE_MAX = 2048 };
 
@@ -183,6 +185,11 @@ static bool is_only_drained(const struct watch *watch)
     return member_is_only_drained(&health, span_text(watch->selection->service));
 }
 
+static bool agent_misses_runner(const struct watch *watch)
+{
+    return loop_now() < watch->view.runner_stopped_by;
+}
+
 static enum election_result hold_election(struct watch *watch, bool eligible)
 {
     const struct election_input input = {
@@ -192,6 +199,7 @@ static enum election_result hold_election(struct watch *watch, bool eligible)
         .has_lease = job_lease_is_valid(&watch->lease, loop_now()),
         .is_running = is_leading(watch) && !watch->duty->is_stuck && !is_finishing(watch),
         .is_only_drained = is_only_drained(watch),
+        .misses_runner = agent_misses_runner(watch),
     };
     if (input.state != MEMBER_LIST_NOT_JOINED && !observe_members(watch))
         election_interrupt(watch->election);
@@ -281,14 +289,17 @@ static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
 }
 
 /* Tells the others that the job has stopped, and stays until one of them has seen it. A claim that
- * just vanished would make them wait for the stop timeout, which is right if it is being held. */
+ * just vanished would make them wait for the stop timeout, which is right if it is being held.
+ * Without a rival, the other agents must still see it, for a candidate that starts later. */
 static void hand_over(struct watch *watch)
 {
     if (!lease_client_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, IGNORED_ERROR))
         return;
     uint64_t deadline = loop_now() + HANDOVER_MAX_NS;
     bool may_have_rivals = watch->election->rivals > 0 || !watch->election->has_history;
-    bool waiting = watch->published.role == JOB_ROLE_RUNNER && may_have_rivals &&
+    bool has_peers = watch->view.alive > 1;
+    uint64_t shown_until = has_peers && !may_have_rivals ? loop_now() + LONE_HANDOVER_NS : 0;
+    bool waiting = watch->published.role == JOB_ROLE_RUNNER && (may_have_rivals || has_peers) &&
                    !must_hold_claim(watch) &&
                    send_tag(watch, (struct job_state){.role = JOB_ROLE_STOPPED}, IGNORED_ERROR);
     while (waiting && loop_now() < deadline) {
@@ -297,7 +308,7 @@ static void hand_over(struct watch *watch)
         if (!agent_view_refresh(&watch->view, watch->client, AGENT_SILENCE_NS, IGNORED_ERROR))
             return;
         hold_election(watch, false);
-        waiting = election_awaits_successor(watch->election);
+        waiting = election_awaits_successor(watch->election) || loop_now() < shown_until;
     }
     send_tag(watch, (struct job_state){0}, IGNORED_ERROR);
 }
@@ -340,7 +351,7 @@ static void explain_waiting(struct watch *watch, bool pending)
         pending && election->claims.count > 0 && election_is_overdue(election, loop_now());
     bool cut_off = job_lease_is_cut_off(&watch->lease, loop_now());
     bool denied = pending && watch->lease.last_result == LEASE_DENIED;
-    bool vanished = pending && loop_now() < election->clear_at;
+    bool vanished = pending && (loop_now() < election->clear_at || agent_misses_runner(watch));
     if (not_joined && !watch->said_not_joined)
         advise("this member is not first until its agent has joined the cluster");
     if (blocked && !watch->said_pending)
@@ -548,6 +559,8 @@ static void step_down(struct watch *watch)
         watch->holder_stopped_by = loop_now() + watch->duty->stop_timeout + ELECTION_MARGIN_NS;
         watch->election->clear_at = watch->holder_stopped_by;
     }
+    if (watch->view.runner_stopped_by > watch->election->clear_at) /* a new agent will not know */
+        watch->election->clear_at = watch->view.runner_stopped_by;
 }
 
 /* Returns false, after printing the reason, if -agent-timeout expires or the agent rejects us. */
@@ -680,13 +693,14 @@ int leader_watch(const struct client_options *client, int64_t agent_timeout,
                  const struct member_selection *selection, const char *watcher_tag,
                  struct election *election, struct leader_duty *duty)
 {
-    struct watch watch = {.options = client,
-                          .selection = selection,
-                          .watcher_tag = watcher_tag,
-                          .election = election,
-                          .duty = duty,
-                          .outage = {.timeout = agent_timeout},
-                          .view = {.wants_changes = election->is_sticky || watcher_tag}};
+    struct watch watch = {
+        .options = client,
+        .selection = selection,
+        .watcher_tag = watcher_tag,
+        .election = election,
+        .duty = duty,
+        .outage = {.timeout = agent_timeout},
+        .view = {.wants_changes = election->is_sticky || watcher_tag, .job_tag = election->tag}};
     job_lease_init(&watch.lease, election->tag, election->quorum,
                    duty->stop_timeout + ELECTION_MARGIN_NS);
     watch.claim = (struct job_claim){

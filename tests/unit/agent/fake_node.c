@@ -428,6 +428,12 @@ const char *api_server_jobs_halted(const struct api_server *server)
     return NULL;
 }
 
+bool api_server_list_missing_runners(const struct api_server *server, struct text_map *waits)
+{
+    (void)server, (void)waits;
+    return true;
+}
+
 bool api_server_holds_tag(const struct api_server *server, struct span key)
 {
     (void)server, (void)key;
