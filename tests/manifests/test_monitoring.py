@@ -147,8 +147,8 @@ def test_the_chart_renders_only_the_enabled_monitoring_objects():
 
 
 def test_every_documented_alert_exists_and_has_a_description():
-    manual = "".join(page.read_text("utf-8") for page in (DIRECTORY.parent / "docs").glob("*.md"))
-    documented = set(re.findall(r"(?m)^\| `(Serf[A-Z]\w+)` \|", manual))
+    manual = (DIRECTORY.parent / "docs/monitoring.md").read_text("utf-8")
+    documented = set(re.findall(r"`(Serf[A-Z]\w+)`", manual))
     assert len(documented) > 10 and documented <= {rule["alert"] for rule in rules()}
     for rule in rules():
         assert rule["labels"]["severity"] in ("warning", "critical")
