@@ -47,8 +47,8 @@ class Limit:
 
 
 LIMITS = [
-    Limit("leave-after-move", "last tags", "none relies on its", leave_after_move, 2000),
-    Limit("several-moves", "resets", "reset", several_moves, 2000),
+    Limit("leave-after-move", "last tags", "none relies on its", leave_after_move, 7000),
+    Limit("several-moves", "resets", "reset", several_moves, 7000),
 ]
 
 

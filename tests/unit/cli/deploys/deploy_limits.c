@@ -59,10 +59,10 @@ static bool holds_a_turn(const struct case_history *history, const struct incide
 }
 
 static const struct known_limit limits[] = {
-    {"hidden-change", 2000, hides_a_change},
-    {"hidden-script", 10000, hides_a_script},
-    {"no-current-instance", 10000, takes_a_current_instance},
-    {"mute-application", 10000, holds_a_turn},
+    {"hidden-change", 10000, hides_a_change},
+    {"hidden-script", 40000, hides_a_script},
+    {"no-current-instance", 40000, takes_a_current_instance},
+    {"mute-application", 40000, holds_a_turn},
 };
 
 const struct known_limit *find_known_limit(const struct case_history *history, size_t incident)
