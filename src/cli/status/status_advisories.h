@@ -16,8 +16,9 @@
     "Make the service listen on its published address, unless NAT forwards that port."
 #define MIXED_VERSIONS_FIX "To bring all instances to one version, run: serf deploy SERVICE VERSION"
 #define OUTDATED_FIX                                                                               \
-    "On a machine that catches up by itself, read `journalctl -u serf-catch-up@SERVICE`. "         \
-    "To update the instances that missed a deploy, run: " CATCH_UP_COMMAND " SERVICE"
+    "To update the instances that missed a deploy, run `" CATCH_UP_COMMAND " SERVICE`. "           \
+    "If a machine should have caught up at boot, read `journalctl -u serf-catch-up@SERVICE` "      \
+    "there."
 #define FULL_TAGS_FIX                                                                              \
     "A member's tags have no space for all its versions and their stamps. Use shorter versions, "  \
     "move services to another machine, or replace HashiCorp Serf with cserf."
