@@ -177,6 +177,23 @@ def test_a_cluster_of_the_last_release_keeps_what_it_has(site, charts, helm, kin
 
 
 @both_helms
+@pytest.mark.parametrize("values, tag", [([], "99.0.0"), (["--set=cserf-sidecar.image.tag=mine"], "mine")],
+                         ids=["the default image", "a chosen image"])
+def test_reused_values_keep_the_sidecar_s_image_only_if_it_was_chosen(site, charts, tmp_path, helm, values, tag):
+    library = shutil.copytree(DIRECTORY / "helm/cserf-sidecar", tmp_path / "library")
+    for path in (library / "values.yaml", library / "templates/_helpers.tpl"):
+        path.write_text(path.read_text("utf-8").replace(version(), "99.0.0"), "utf-8")
+    following = running_chart(tmp_path / "next", {"name": "shop", "image": "shop"}, library)
+    current = charts["library"][1]
+    for chart in (current, following):  # Helm stores a library's defaults in the release only if the dependency is declared.
+        with open(chart / "Chart.yaml", "a", encoding="utf-8") as file:
+            file.write('dependencies: [{name: cserf-sidecar, version: "*"}]\n')
+    site.must_helm(helm, "install", "shop", current, *values)
+    site.must_helm(helm, "upgrade", "shop", following, "--reuse-values")
+    assert agent_of([site.get("deployment", "shop")])["image"] == f"cserf:{tag}"
+
+
+@both_helms
 @both_charts
 def test_going_back_to_the_last_release_s_chart_is_refused_until_the_values_name_the_generated_key(site, charts, helm, kind):
     old, new, prefix = charts[kind]

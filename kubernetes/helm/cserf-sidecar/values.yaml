@@ -3,8 +3,8 @@
 image:
   # Image repository of the agent. global.imageRegistry replaces its registry.
   repository: cserf
-  # Image tag.
-  tag: "0.16.0"
+  # Image tag. Default: the version of this chart.
+  tag: ""
   # Image digest (sha256:...), used instead of the tag.
   digest: ""
   # Image pull policy.
