@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from agents import OURS, REPOSITORY, TIMEOUT_S, environment, next_host, wait_until
+from go_programs import build_with_job_package
 from namespace import NEEDS_ROOT, NOBODY, can_switch_user
 
 SOCKET = "/var/lib/serf/rpc.sock"
@@ -27,14 +28,7 @@ func main() { job.Run(context.Background(), os.Args[1], job.Options{}, work) }
 
 @pytest.fixture(scope="module")
 def go_program(tmp_path_factory):
-    if not shutil.which("go"):
-        pytest.skip("go is not installed: tools/install-packages slow-test")
-    module = tmp_path_factory.mktemp("go")
-    shutil.copytree(REPOSITORY / "examples/go/job", module / "job")
-    (module / "main.go").write_text(GO_PROGRAM)
-    for command in ["mod", "init", "driver"], ["build", "-o", "driver"]:
-        subprocess.run(["go", *command], cwd=module, check=True)
-    return module / "driver"
+    return build_with_job_package(tmp_path_factory.mktemp("go"), GO_PROGRAM)
 
 
 class Machine:

@@ -11,4 +11,4 @@ def test_serf_agents_see_services_and_offer_their_own(mixed_cluster):
     wait_until(lambda: theirs.members()["ours"]["tags"] == {"svc:web": "80:maint:2"}, "Serf shows the maintenance")
     assert list(ours.members("-service=web", program=OURS)) == ["theirs"]
     refused = theirs.run("maint", "-enable", program=OURS)
-    assert refused.returncode == 1 and "requires an agent running cserf" in refused.stdout
+    assert refused.returncode == 1 and "requires a cserf agent" in refused.stdout
