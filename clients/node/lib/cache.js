@@ -12,7 +12,7 @@ const EVENT_PREFIX = "invalidate:";
 const JOIN_GRACE_MS = 10_000; // An ordinary start is not worth a warning.
 /** @type {Record<string, string>} */
 const PAUSE_REASONS = {
-  "isolated": "the agent has lost all other members; start another replica, or prune the members that are gone for good",
+  "isolated": "the agent has lost all other members; check its network, or if they are gone for good, prune them",
   "not-joined": 'the agent has not joined its cluster; check its seed nodes with "serf status"',
 };
 

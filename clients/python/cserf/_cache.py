@@ -26,7 +26,7 @@ EVENT_PREFIX = "invalidate:"
 FLUSH_KEYS_TIMEOUT_S = 2  # A flush then sends a clear instead, for which there is still time.
 JOIN_GRACE_S = 10  # An ordinary start is not worth a warning.
 PAUSE_REASONS = {
-    "isolated": "the agent has lost all other members; start another replica, or prune the members that are gone for good",
+    "isolated": "the agent has lost all other members; check its network, or if they are gone for good, prune them",
     "not-joined": 'the agent has not joined its cluster; check its seed nodes with "serf status"',
 }
 
