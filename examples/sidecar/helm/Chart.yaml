@@ -1,5 +1,5 @@
 apiVersion: v2
 name: shop
-version: 1.0.0
+version: "1.0.0"
 dependencies:
   - {name: cserf-sidecar, version: 0.16.0, repository: "file://../../../kubernetes/helm/cserf-sidecar"}
