@@ -167,6 +167,11 @@ static bool may_be_starting(const struct rpc_open_failure *failure)
            (failure->code == RPC_OPEN_CONNECTION_REFUSED || failure->code == RPC_OPEN_NO_SOCKET);
 }
 
+static const char *token_for(const struct client_options *options, const char *found_address)
+{
+    return *options->auth_key != '\0' ? options->auth_key : default_agent_token(found_address);
+}
+
 /* Replaces the failure of the default port, unless there is no agent at the socket either. */
 static struct rpc_client *open_package_socket(const char *auth_key, uint64_t deadline,
                                               struct rpc_open_failure *failure,
@@ -207,18 +212,17 @@ struct rpc_client *client_open(const struct client_options *options, uint64_t de
                                struct rpc_open_failure *failure, struct buffer *error,
                                struct buffer *advice)
 {
-    bool given = options->address != default_address;
-    const char *auth_key = options->auth_key;
-    if (!given && *auth_key == '\0') /* A pod's hook has only the agent's own variables. */
-        auth_key = getenv_or("SERF_AGENT_RPC_AUTH", "");
-    if (!given && default_agent_skips_port())
-        return open_set_up_agent(auth_key, deadline, failure, error, advice);
-    struct rpc_client *client = rpc_client_open_until(
-        given ? options->address : RPC_ADDRESS_DEFAULT, auth_key, deadline, failure, error, advice);
-    if (given)
-        return client;
+    if (options->address != default_address)
+        return rpc_client_open_until(options->address, options->auth_key, deadline, failure, error,
+                                     advice);
+    const char *socket_token = token_for(options, AGENT_ADDRESS);
+    if (default_agent_skips_port())
+        return open_set_up_agent(socket_token, deadline, failure, error, advice);
+    struct rpc_client *client =
+        rpc_client_open_until(RPC_ADDRESS_DEFAULT, token_for(options, RPC_ADDRESS_DEFAULT),
+                              deadline, failure, error, advice);
     if (!client && failure->code == RPC_OPEN_CONNECTION_REFUSED)
-        return open_package_socket(auth_key, deadline, failure, error, advice);
+        return open_package_socket(socket_token, deadline, failure, error, advice);
     snprintf(default_address, sizeof default_address, RPC_ADDRESS_DEFAULT);
     return client;
 }

@@ -62,7 +62,7 @@ void client_exit_on_interrupt(int status, const char *words);
 
 /* Makes one attempt to connect and authenticate, like rpc_client_open_until, and prints nothing. If
  * no address was given, it looks for the agent as default_agent.h describes, and the token
- * defaults to SERF_AGENT_RPC_AUTH. */
+ * defaults to default_agent_token. */
 struct rpc_client *client_open(const struct client_options *options, uint64_t deadline,
                                struct rpc_open_failure *failure, struct buffer *error,
                                struct buffer *advice);

@@ -6,6 +6,7 @@
 #include "listener_lookup.h"
 #include "rpc_address.h"
 
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -30,4 +31,27 @@ bool default_agent_skips_port(void)
         return false;
     address_numeric(span_text(RPC_ADDRESS_DEFAULT), 0, &port);
     return !listener_lookup_owner(&port, &owner) || (owner != geteuid() && owner != state.st_uid);
+}
+
+static bool includes_default_host(const char *host)
+{
+    static const char *const hosts[] = {"127.0.0.1", "localhost", "", "0.0.0.0", "::"};
+    for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++)
+        if (strcmp(host, hosts[i]) == 0)
+            return true;
+    return false;
+}
+
+const char *default_agent_token(const char *address)
+{
+    const char *token = getenv("SERF_AGENT_RPC_AUTH"), *setting = getenv("SERF_AGENT_RPC_ADDR");
+    struct rpc_address own, target;
+    if (!setting || *setting == '\0')
+        setting = RPC_ADDRESS_DEFAULT;
+    if (!token || !rpc_address_parse(&own, setting, IGNORED_ERROR) ||
+        !rpc_address_parse(&target, address, IGNORED_ERROR) || own.kind != target.kind)
+        return "";
+    if (own.kind == RPC_OVER_UNIX)
+        return strcmp(own.path, target.path) == 0 ? token : "";
+    return own.port == target.port && includes_default_host(own.host) ? token : "";
 }

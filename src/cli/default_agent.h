@@ -21,4 +21,8 @@ bool default_agent_is_set_up(void);
  * user who has access to its agent, unless the listener is known to be that user's or the agent's. */
 bool default_agent_skips_port(void);
 
+/* A pod's hook has only the agent's own variables. Returns SERF_AGENT_RPC_AUTH if by those variables
+ * the agent listens at `address`, which is the default port or AGENT_ADDRESS, and otherwise "". */
+const char *default_agent_token(const char *address);
+
 #endif

@@ -115,3 +115,18 @@ def test_a_command_in_the_agents_container_uses_its_token_but_sends_it_to_no_oth
     assert not succeeds(**own, SERF_RPC_ADDR=f"{ADDRESS}:7373")
     assert not succeeds(f"-rpc-addr={ADDRESS}:7373", **own)
     assert succeeds(f"-rpc-addr={ADDRESS}:7373", SERF_RPC_AUTH="sesame")
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1:7374", "127.0.0.2:7373", "[::1]:7373", "unix:/run/serf/rpc.sock", "none"])
+def test_a_command_does_not_send_the_token_of_an_agent_that_listens_elsewhere_to_the_default_port(machine, address):
+    """With hostNetwork, the port may belong to the node's own agent. This one refuses any token, since it has none."""
+    assert machine.start(OURS)
+    done = run(OURS, "members", env=environment(SERF_AGENT_RPC_ADDR=address, SERF_AGENT_RPC_AUTH="sesame"))
+    assert done.returncode == 0, done.stdout
+
+
+def test_a_command_uses_the_agents_token_for_each_address_that_includes_the_default_port(machine):
+    assert machine.start(OURS, SERF_AGENT_RPC_AUTH="sesame")
+    for address in "", "127.0.0.1:7373", "localhost:7373", ":7373", "0.0.0.0:7373", "[::]:7373":
+        done = run(OURS, "members", env=environment(SERF_AGENT_RPC_ADDR=address, SERF_AGENT_RPC_AUTH="sesame"))
+        assert done.returncode == 0, address
