@@ -53,13 +53,14 @@ class Machine:
         self.cluster.cleanup.callback(process.kill)
         return log
 
-    def members(self, *flags, user=0):
-        return subprocess.run(self.command(user, "/var/lib/program", "members", *flags), env=environment(), text=True,
+    def members(self, *flags, user=0, **variables):
+        return subprocess.run(self.command(user, "/var/lib/program", "members", *flags), env=environment(**variables), text=True,
                               capture_output=True, timeout=TIMEOUT_S, check=False).stdout
 
-    def start_agent(self, name, address="127.0.0.1:7373", user=0):
-        self.start(user, "/var/lib/program", "agent", f"-node={name}", f"-bind={next_host()}", f"-rpc-addr={address}")
-        wait_until(lambda: name in self.members(f"-rpc-addr={address}"), f"{name} listens")
+    def start_agent(self, name, address="127.0.0.1:7373", user=0, token=""):
+        self.start(user, "/var/lib/program", "agent", f"-node={name}", f"-bind={next_host()}", f"-rpc-addr={address}",
+                   SERF_AGENT_RPC_AUTH=token)
+        wait_until(lambda: name in self.members(f"-rpc-addr={address}", SERF_RPC_AUTH=token), f"{name} listens")
 
     def start_application(self, job="backup", user=0, **variables):
         return self.start(user, *PROGRAMS[self.language], job, **variables)
@@ -132,3 +133,31 @@ def test_a_user_without_access_is_told_how_to_get_it(machine, directory_mode):
     wait_log(log, "Give an application access")
     assert SOCKET in log.read_text()
     assert "## Give an application access\n" in (REPOSITORY / "docs/http-api.md").read_text()
+
+
+def test_without_proc_a_socket_does_not_displace_the_default_port(machine):
+    machine.start_agent("packaged", f"unix:{SOCKET}")
+    machine.start_agent("own")
+    machine.start(0, "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh", *PROGRAMS[machine.language], "backup")
+    machine.assert_finds("own")
+
+
+@pytest.mark.parametrize("machine", ["node"], indirect=True)
+@pytest.mark.parametrize("state, address", [("prompt", "127.0.0.1:7373"), ("granted", SOCKET)])
+def test_under_deno_the_client_looks_at_files_only_if_it_may(machine, state, address):
+    """On a terminal, Deno would stop the application to ask for the permission."""
+    machine.set_up()
+    deno = f"globalThis.Deno = {{ permissions: {{ querySync: () => ({{ state: '{state}' }}) }} }};"
+    *node, program = PROGRAMS["node"]
+    wait_log(machine.start(0, *node, deno + program, "backup"), address)
+
+
+@pytest.mark.parametrize("machine", ["python"], indirect=True)
+@pytest.mark.parametrize("is_set_up", [False, True])
+@pytest.mark.parametrize("token, address", [("", ""), ("sesame", f"unix:{SOCKET}")], ids=["another agent", "its own"])
+def test_a_command_sends_an_agents_token_to_the_socket_only_if_that_agent_listens_there(machine, is_set_up, token, address):
+    """An agent without a token refuses any."""
+    if is_set_up:
+        machine.set_up()
+    machine.start_agent("packaged", f"unix:{SOCKET}", token=token)
+    assert machine.members(SERF_AGENT_RPC_AUTH="sesame", SERF_AGENT_RPC_ADDR=address).startswith("packaged")

@@ -12,12 +12,19 @@ const SOCKET = `${STATE_DIRECTORY}/rpc.sock`;
 const RUNTIME_SOCKET = "/run/cserf/rpc.sock"; // where the agent listens while its disk is full
 const CLUSTER_FILE = "/etc/serf/cluster.json";
 const SETUP_COPY = `/var/lib/serf-setup${CLUSTER_FILE}`;
+const TABLES = "/proc/self/net"; // Without them, the port may well have a listener.
 
 // Rows of the kernel's table. The listener has any address or 127.0.0.1 in either byte order, and port 7373.
 const DEFAULT_LISTENER = /^ *\d+: (?:0+|\w*0100007F|\w*7F000001):1CCD \S+ 0A \S+ \S+ \S+ +(\d+) /gm;
 const CONNECTION = /^ *\d+: \S+ \S+ (?!0A)\w\w /m;
 
 const ACCESS_FIX = 'see "Give an application access" in the HTTP API\'s manual';
+
+/** On a terminal, Deno stops the application to ask for a permission that it lacks. A socket takes both of these. */
+function mayUseFiles() {
+  const permissions = Reflect.get(globalThis, "Deno")?.permissions;
+  return !permissions || ["read", "write"].every((name) => permissions.querySync({ name }).state === "granted");
+}
 
 /**
  * Returns undefined if `read` fails, as it does without the file or the permission.
@@ -26,7 +33,7 @@ const ACCESS_FIX = 'see "Give an application access" in the HTTP API\'s manual';
  */
 function attempt(read) {
   try {
-    return read();
+    return mayUseFiles() ? read() : undefined;
   } catch {
     return undefined;
   }
@@ -63,7 +70,7 @@ function readListeners(path) {
 
 /** Returns the users who listen on the default port. */
 function portOwners() {
-  const tables = ["tcp", "tcp6"].map((table) => attempt(() => readListeners(`/proc/self/net/${table}`)) ?? "");
+  const tables = ["tcp", "tcp6"].map((table) => attempt(() => readListeners(`${TABLES}/${table}`)) ?? "");
   return [...tables.join("\n").matchAll(DEFAULT_LISTENER)].map(([, user]) => Number(user));
 }
 
@@ -72,7 +79,7 @@ function defaultAddress() {
   const agentUser = attempt(() => fs.statSync(`${STATE_DIRECTORY}/.`).uid);
   if (agentUser === undefined) return DEFAULT_ADDRESS;
   const path = [SOCKET, RUNTIME_SOCKET].find(exists);
-  if (!isSetUp()) return !path || portOwners().length > 0 ? DEFAULT_ADDRESS : `unix:${path}`;
+  if (!isSetUp()) return !path || !exists(`${TABLES}/tcp`) || portOwners().length > 0 ? DEFAULT_ADDRESS : `unix:${path}`;
   const owners = portOwners();
   const usesPort = owners.length > 0 && owners.every((user) => user === agentUser || user === process.geteuid?.());
   return usesPort ? DEFAULT_ADDRESS : `unix:${path ?? SOCKET}`;

@@ -18,6 +18,7 @@ _SOCKET = f"{_STATE_DIRECTORY}/rpc.sock"
 _RUNTIME_SOCKET = "/run/cserf/rpc.sock"  # where the agent listens while its disk is full
 _CLUSTER_FILE = "/etc/serf/cluster.json"
 _SETUP_COPY = f"/var/lib/serf-setup{_CLUSTER_FILE}"
+_TABLES = "/proc/self/net"  # Without them, the port may well have a listener.
 
 # The kernel's notation: any address or 127.0.0.1 in either byte order, and port 7373.
 _DEFAULT_PORT = re.compile(rb"(0+|\w*0100007F|\w*7F000001):1CCD")
@@ -37,7 +38,7 @@ def default_address() -> str:
         owners = _port_owners()
         uses_port = bool(owners) and owners <= {os.geteuid(), agent_user}
     else:
-        uses_port = not path or bool(_port_owners())
+        uses_port = not path or not os.access(f"{_TABLES}/tcp", os.R_OK) or bool(_port_owners())
     return DEFAULT_ADDRESS if uses_port else f"unix:{path or _SOCKET}"
 
 
@@ -61,7 +62,7 @@ def _port_owners() -> set[int]:
     """Returns the users who listen on the default port. The kernel lists listeners before connections."""
     owners: set[int] = set()
     for table in "tcp", "tcp6":
-        with contextlib.suppress(OSError), open(f"/proc/self/net/{table}", "rb") as lines:
+        with contextlib.suppress(OSError), open(f"{_TABLES}/{table}", "rb") as lines:
             rows = map(bytes.split, itertools.islice(lines, 1, None))
             listeners = itertools.takewhile(lambda row: row[3] == _LISTEN, rows)
             owners.update(int(row[7]) for row in listeners if _DEFAULT_PORT.fullmatch(row[1]))

@@ -22,6 +22,7 @@ const (
 	runtimeSocket  = "/run/cserf/rpc.sock" // where that agent listens while its disk is full
 	clusterFile    = "/etc/serf/cluster.json"
 	setupCopy      = "/var/lib/serf-setup" + clusterFile
+	tables         = "/proc/self/net" // Without them, the port may well have a listener.
 	accessFix      = `see "Give an application access" in the HTTP API's manual`
 )
 
@@ -35,7 +36,7 @@ func usesDefaultPort() bool {
 		return true
 	}
 	if !isSetUp() {
-		return !(exists(setupSocket) || exists(runtimeSocket)) || len(portOwners()) > 0
+		return !(exists(setupSocket) || exists(runtimeSocket)) || !exists(tables+"/tcp") || len(portOwners()) > 0
 	}
 	owners := portOwners()
 	for _, user := range owners {
@@ -74,7 +75,7 @@ func isSetUp() bool {
 
 // portOwners returns the IDs of the users who listen on the default port.
 func portOwners() []string {
-	return append(listedOwners("/proc/self/net/tcp"), listedOwners("/proc/self/net/tcp6")...)
+	return append(listedOwners(tables+"/tcp"), listedOwners(tables+"/tcp6")...)
 }
 
 // listedOwners stops at the first connection, because the kernel lists listeners before those.
