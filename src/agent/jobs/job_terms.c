@@ -39,9 +39,11 @@ static bool read_sticky(struct job_terms *terms, struct buffer *error)
     struct span text;
     if (!api_arguments_single(&terms->arguments, "sticky", &text, error))
         return false;
-    terms->has_sticky = text.data != NULL;
+    if (!text.data)
+        return true;
+    terms->has_sticky = true;
     terms->is_sticky = span_equal_text(text, "true");
-    if (text.data && !terms->is_sticky && !span_equal_text(text, "false"))
+    if (!terms->is_sticky && !span_equal_text(text, "false"))
         return refuse("sticky", text, "true or false", error);
     return true;
 }
