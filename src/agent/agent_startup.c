@@ -75,6 +75,8 @@ static bool apply_config(struct agent *agent, struct buffer *error)
         agent_log_set_level(agent->log, (enum log_level)agent_config_word(config, "log_level"));
     if (!open_system_log(agent, error) || !agent_addresses_find(&agent->addresses, config, error))
         return false;
+    if (!agent_config_check_setup(config, &agent->addresses.bind, error))
+        return false;
     agent_addresses_notices(&agent->addresses, config, config_notice_to_log, agent->log);
     log_chosen_addresses(agent);
     return agent_config_check_key(config, error) &&

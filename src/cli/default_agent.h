@@ -5,13 +5,11 @@
 #ifndef CLI_DEFAULT_AGENT_H
 #define CLI_DEFAULT_AGENT_H
 
+#include "setup_paths.h"
+
 #include <stdbool.h>
 
-#define CONFIG_DIRECTORY "/etc/serf"
-#define STATE_DIRECTORY  "/var/lib/serf"
-#define SETUP_COPIES     "/var/lib/serf-setup" /* has a copy of each file that setup has written */
-#define CLUSTER_FILE     CONFIG_DIRECTORY "/cluster.json"
-#define AGENT_ADDRESS    "unix:" STATE_DIRECTORY "/rpc.sock"
+#define AGENT_ADDRESS "unix:" STATE_DIRECTORY "/rpc.sock"
 
 /* Returns whether `serf setup` has configured this machine's agent, or the user has written the same
  * file by hand. */

@@ -8,6 +8,7 @@
 #include "duration.h"
 #include "resolver.h"
 #include "serf.h"
+#include "setup_paths.h"
 #include "subnet.h"
 #include "handler_spec.h"
 #include "interfaces.h"
@@ -367,6 +368,25 @@ bool agent_config_check_key(const struct agent_config *config, struct buffer *er
         return agent_config_append_origin(error, config, "encrypt_key", NULL);
     }
     return true;
+}
+
+/* Setup's copy outlasts the loss of /etc/serf, and goes away only in a purge. Loopback is allowed
+ * because a setup that has failed leaves the agent there. */
+bool agent_config_check_setup(const struct agent_config *config, const struct endpoint *bind,
+                              struct buffer *error)
+{
+    if (config->keyring_file || config->encrypt_key || config->encryption)
+        return true;
+    if (!config->has_read_setup_directory || endpoint_is_loopback(bind) ||
+        access(SETUP_COPIES CLUSTER_FILE, F_OK) != 0)
+        return true;
+    return buffer_refuse(error,
+                         CLUSTER_FILE " %s, so any host could join this agent, which serf setup "
+                                      "has configured with a key. Restore the file with \"sudo cp "
+                                      "-p " SETUP_COPIES CLUSTER_FILE " " CONFIG_DIRECTORY "\". To "
+                                      "run without a key on purpose, set encryption to disabled",
+                         access(CLUSTER_FILE, F_OK) == 0 ? "no longer sets keyring_file"
+                                                         : "is missing");
 }
 
 bool agent_config_check_limits(const struct agent_config *config, struct buffer *error)
