@@ -189,6 +189,18 @@ def test_the_default_configuration_is_removed_only_after_the_new_one_is_written(
     assert re.findall(r"(?m)^(Wrote|Linked|Removed) ", set_up(site.lb, "cluster")) == ["Wrote", "Linked", "Wrote", "Removed"]
 
 
+def test_the_agent_stays_down_until_a_lost_cluster_file_is_restored(site):
+    lb, web, _ = site.machines
+    form_cluster(lb, web)
+    web.must("sudo rm /etc/serf/cluster.json")
+    assert web.run("sudo systemctl reload serf").returncode != 0
+    assert web.run("sudo systemctl restart serf").returncode != 0
+    assert web.must(GOSSIP_ADDRESS) == ""
+    web.wait("sudo journalctl --unit=serf --grep='cluster.json is missing'")
+    web.must(re.search(r'"(sudo cp .*)"', web.journal())[1])
+    web.must("sudo systemctl restart serf && sudo serf wait -alive=2")
+
+
 def test_undoing_a_setup_that_found_no_configuration_leaves_the_agent_on_loopback(site):
     machine = site.lb
     form_cluster(machine)
