@@ -301,7 +301,7 @@ struct http_call *http_call_start(struct loop *loop, const struct http_call_conf
                                    .done = done,
                                    .context = context,
                                    .timeout = config->timeout,
-                                   .deadline = loop_now() + config->timeout,
+                                   .deadline = loop_now() - config->elapsed + config->timeout,
                                    .is_resolving = true,
                                    .last_address = config->last_address,
                                    .tls = config->tls,

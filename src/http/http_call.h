@@ -14,6 +14,7 @@ struct http_call_config {
     const char *host; /* a name, or an IP address without brackets */
     uint16_t port;
     uint64_t timeout;       /* nanoseconds, from the lookup to the end of the response */
+    uint64_t elapsed;       /* the part of the timeout that earlier calls have used up */
     struct tls_client *tls; /* NULL for plain HTTP */
     struct span request;    /* serialized; if it is empty, the call ends once it has connected */
     size_t body_max;        /* see http_response_init */

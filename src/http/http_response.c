@@ -18,6 +18,7 @@ void http_response_init(struct http_response *response, size_t body_max)
 {
     *response = (struct http_response){.state = HTTP_RESPONSE_STATUS};
     buffer_init(&response->body, body_max);
+    buffer_init(&response->location, HTTP_RESPONSE_LINE_MAX);
     buffer_init(&response->line, HTTP_RESPONSE_LINE_MAX);
 }
 
@@ -33,6 +34,7 @@ void http_response_fini(struct http_response *response)
     if (response->body.data)
         explicit_bzero(response->body.data, response->body.size);
     buffer_fini(&response->body);
+    buffer_wipe(&response->location);
     buffer_fini(&response->line);
 }
 
@@ -112,6 +114,7 @@ static void read_status(struct http_response *response, struct span line)
     response->status = (unsigned)status;
     response->sized = response->chunked = false;
     response->retry_after[0] = response->date[0] = '\0';
+    buffer_reset(&response->location);
     response->state = HTTP_RESPONSE_HEADERS;
 }
 
@@ -143,6 +146,9 @@ static void read_header(struct http_response *response, struct span line)
         if (response->chunked || !same_name(value, span_text("chunked")))
             fail(response, "the response's Transfer-Encoding is not chunked");
         response->chunked = true;
+    } else if (same_name(name, span_text("location"))) {
+        buffer_reset(&response->location);
+        buffer_append_span(&response->location, value);
     } else if (same_name(name, span_text("retry-after"))) {
         snprintf(response->retry_after, HTTP_DATE_SIZE, "%.*s", SPAN_PRINT(value));
     } else if (same_name(name, span_text("date"))) {

@@ -29,8 +29,9 @@ struct http_response {
     enum http_response_state state;
     unsigned status; /* 200 to 599, once the state is HTTP_RESPONSE_DONE */
     struct buffer body;
-    const char *error; /* a static message, once the state is HTTP_RESPONSE_INVALID */
-    bool too_large;    /* it is invalid because the body exceeds its limit */
+    struct buffer location; /* the value of that header; empty if it is missing or too long */
+    const char *error;      /* a static message, once the state is HTTP_RESPONSE_INVALID */
+    bool too_large;         /* it is invalid because the body exceeds its limit */
     /* private */
     struct buffer line;
     size_t head_size;

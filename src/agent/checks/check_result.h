@@ -11,7 +11,7 @@ struct check_result {
     bool passed;
     const char *reason; /* of a failure, such as "HTTP 503 Service Unavailable"; has no secrets */
     struct span output; /* the end of a command's output, or the start of a response's body */
-    uint16_t redirect;  /* the HTTP status if it is from 300 to 399, and otherwise 0 */
+    uint16_t redirect;  /* the status of the redirect that decided the result, or 0 */
 };
 
 typedef void check_done(void *context, const struct check_result *result);

@@ -178,6 +178,22 @@ static bool append_headers(struct check_spec *spec, const struct check_url *url,
     return true;
 }
 
+/* An application builds its redirects from these headers. */
+static bool note_claimed_origin(struct check_spec *spec, const struct check_url *url,
+                                const struct json_value *headers, struct buffer *error)
+{
+    const struct json_value *host = spec_field(headers, "Host");
+    const struct json_value *scheme = spec_field(headers, "X-Forwarded-Proto");
+    bool is_https = url->kind == CHECK_HTTPS || (scheme && span_equal_text(scheme->text, "https"));
+    BUFFER(origin, CHECK_REQUEST_SIZE_MAX);
+    buffer_append_text(&origin, is_https ? "https://" : "http://");
+    if (host)
+        buffer_append_span(&origin, host->text);
+    else
+        check_url_append_authority(url, &origin);
+    return copy_text(&spec->claimed_origin, buffer_span(&origin), error);
+}
+
 static bool build_request(struct check_spec *spec, const struct check_url *url,
                           const struct json_value *options, struct buffer *error)
 {
@@ -196,7 +212,10 @@ static bool build_request(struct check_spec *spec, const struct check_url *url,
     check_url_append_target(url, &spec->request);
     buffer_append_text(&spec->request, " HTTP/1.1\r\n");
     add_secret_values(spec, SPAN_EMPTY, url->query, "?&");
-    if (!append_headers(spec, url, headers ? headers : &no_headers, error))
+    if (!headers)
+        headers = &no_headers;
+    if (!append_headers(spec, url, headers, error) ||
+        !note_claimed_origin(spec, url, headers, error))
         return false;
     if (body || strcmp(method, "POST") == 0 || strcmp(method, "PUT") == 0)
         buffer_printf(&spec->request, "Content-Length: %zu\r\n", strlen(text_or_empty(body)));
@@ -353,6 +372,7 @@ void check_spec_fini(struct check_spec *spec)
 {
     free(spec->command);
     free(spec->host);
+    free(spec->claimed_origin);
     free(spec->server_name);
     free(spec->ca_file);
     buffer_wipe(&spec->request);

@@ -36,6 +36,7 @@ struct check_spec {
     struct buffer request; /* the complete HTTP request */
     bool head_request;     /* the response has no body */
     bool rejects_redirects;
+    char *claimed_origin; /* "SCHEME://HOST[:PORT]" as the request's headers have it, or NULL */
     /* Credentials, query values and header values, which must be masked if the service echoes
      * them. */
     struct text_list secrets;

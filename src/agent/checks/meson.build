@@ -1,5 +1,6 @@
 checks_sources = files(
   'address_proof.c',
+  'check_redirects.c',
   'check_result.c',
   'check_spec.c',
   'check_trial.c',

@@ -2,6 +2,7 @@
  * headers and then hangs is not healthy, and closing early would fill its log with resets. */
 #include "network_check.h"
 
+#include "check_redirects.h"
 #include "http_call.h"
 
 #include <stdlib.h>
@@ -12,10 +13,17 @@ enum {
 };
 
 struct network_check {
+    struct loop *loop;
     check_done *done;
     void *context;
+    uint64_t began;
+    struct http_call_config config; /* the part that all calls of the run share */
+    struct tls_trust *trust;        /* NULL without TLS */
+    char *server_name;
     struct http_call *call;
+    struct check_redirects redirects;
     bool rejects_redirects;
+    uint16_t followed; /* the status of the last redirect that was followed, or 0 */
 };
 
 void network_check_cancel(struct network_check *run)
@@ -23,58 +31,103 @@ void network_check_cancel(struct network_check *run)
     if (!run)
         return;
     http_call_cancel(run->call);
+    check_redirects_fini(&run->redirects);
+    tls_trust_free(run->trust);
+    free(run->server_name);
     free(run);
 }
 
-static void on_done(void *context, const struct http_response *response, const char *error)
+static void on_done(void *context, const struct http_response *response, const char *error);
+
+static bool start_call(struct network_check *run, struct buffer *error)
 {
-    struct network_check *run = context;
+    struct http_call_config config = run->config;
+    config.request = buffer_span(&run->redirects.request);
+    config.elapsed = loop_now() - run->began;
+    if (run->trust)
+        config.tls = tls_client_new_trusting(run->trust, run->server_name, error);
+    if (run->trust && !config.tls)
+        return false;
+    run->call = http_call_start(run->loop, &config, on_done, run);
+    return run->call || buffer_refuse(error, "out of memory");
+}
+
+/* After a redirect, a status such as 401 is a login page that turns the check away. The check then
+ * passes on the redirect, as it does on one that is not followed. */
+static void report(struct network_check *run, const struct http_response *response,
+                   const char *error)
+{
     BUFFER(reason, REASON_SIZE_MAX);
+    unsigned status = response->status;
+    if (run->followed && status >= 400 && status < 500)
+        status = run->followed;
     if (response->status >= 200) {
         const char *phrase = http_reason(response->status);
         buffer_printf(&reason, "HTTP %u%s%s%s", response->status, phrase ? " " : "",
                       text_or_empty(phrase), error ? "; " : "");
     }
     buffer_append_text(&reason, text_or_empty(error));
-    bool is_redirect = !error && response->status >= 300 && response->status < 400;
+    if (run->followed)
+        buffer_append_text(&reason, " after a redirect");
+    bool is_redirect = !error && status >= 300 && status < 400;
     bool is_rejected = is_redirect && run->rejects_redirects;
     if (is_rejected)
         buffer_append_text(&reason, "; a strict service needs a status from 200 to 299, so check a "
                                     "URL that does not redirect, or send headers such as Host and "
                                     "X-Forwarded-Proto");
-    const struct check_result result = {.passed = !error && response->status < 400 && !is_rejected,
-                                        .redirect = is_redirect ? (uint16_t)response->status : 0,
+    const struct check_result result = {.passed = !error && status < 400 && !is_rejected,
+                                        .redirect = is_redirect ? (uint16_t)status : 0,
                                         .reason = buffer_text(&reason),
                                         .output = buffer_span(&response->body)};
     run->done(run->context, &result);
-    free(run);
+}
+
+static void on_done(void *context, const struct http_response *response, const char *error)
+{
+    struct network_check *run = context;
+    run->call = NULL;
+    if (!error && !run->rejects_redirects && check_redirects_follow(&run->redirects, response) &&
+        start_call(run, IGNORED_ERROR)) {
+        run->followed = (uint16_t)response->status;
+        return;
+    }
+    report(run, response, error);
+    network_check_cancel(run);
+}
+
+static bool copy_from_spec(struct network_check *run, const struct check_spec *spec,
+                           struct buffer *error)
+{
+    if (!check_redirects_init(&run->redirects, spec))
+        return buffer_refuse(error, "out of memory");
+    if (spec->kind != CHECK_HTTPS)
+        return true;
+    run->trust = tls_trust_share(spec->trust);
+    run->server_name = strdup(spec->server_name);
+    return run->server_name || buffer_refuse(error, "out of memory");
 }
 
 struct network_check *network_check_start(struct loop *loop, const struct check_spec *spec,
                                           struct endpoint *last_address, check_done *done,
                                           void *context, struct buffer *error)
 {
-    struct http_call_config config = {.host = spec->host,
-                                      .port = spec->port,
-                                      .timeout = spec->timeout,
-                                      .request = buffer_span(&spec->request),
-                                      .body_max = BODY_KEPT_SIZE,
-                                      .lenient = true,
-                                      .last_address = last_address,
-                                      .head_request = spec->head_request};
     struct network_check *run = allocate_or_refuse(sizeof *run, error);
     if (!run)
         return NULL;
-    *run = (struct network_check){
-        .done = done, .context = context, .rejects_redirects = spec->rejects_redirects};
-    if (spec->kind == CHECK_HTTPS)
-        config.tls = tls_client_new_trusting(spec->trust, spec->server_name, error);
-    if (spec->kind != CHECK_HTTPS || config.tls) {
-        run->call = http_call_start(loop, &config, on_done, run);
-        if (run->call)
-            return run;
-        buffer_append_text(error, "out of memory");
-    }
-    free(run);
+    *run = (struct network_check){.loop = loop,
+                                  .done = done,
+                                  .context = context,
+                                  .began = loop_now(),
+                                  .config = {.host = run->redirects.server.host,
+                                             .port = spec->port,
+                                             .timeout = spec->timeout,
+                                             .body_max = BODY_KEPT_SIZE,
+                                             .lenient = true,
+                                             .last_address = last_address,
+                                             .head_request = spec->head_request},
+                                  .rejects_redirects = spec->rejects_redirects};
+    if (copy_from_spec(run, spec, error) && start_call(run, error))
+        return run;
+    network_check_cancel(run);
     return NULL;
 }

@@ -1,6 +1,7 @@
 /* One run of a TCP, HTTP or HTTPS check. A TCP check passes if it can connect. An HTTP check passes
  * if a complete response with a status from 200 to 399 arrives, or to 299 for a strict service.
- * Redirects are not followed. */
+ * Unless the service is strict, it follows the redirects that check_redirects.h allows, all within
+ * the one timeout. It then fails on a status from 500 up, or without a complete response. */
 #ifndef CHECKS_NETWORK_CHECK_H
 #define CHECKS_NETWORK_CHECK_H
 
