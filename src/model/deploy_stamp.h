@@ -13,8 +13,13 @@
  * leaves the earlier stamp. A new instance has the earliest stamp, and so has one from another cluster.
  * A service that is removed and declared again keeps its stamp and its mark.
  *
+ * Restricted deploys of one version that together reach the whole service are complete too
+ * (joint_deploy.h). Their mark has the stamp of the earliest, and the instances of the others keep it.
+ *
  * The rule has these limits:
  *
+ * - An instance that got another version between the parts of a joint deploy is not outdated.
+ * - Agents of 0.15.0 take the mark of a joint deploy only if they belong to its earliest part.
  * - If the current instances fail or are drained, all outdated ones serve again, even the oldest.
  * - A wrong clock can reverse two deploys, if the second saw no instance with the stamp of the first.
  * - On a full disk, the agent deletes its versions file, so its instances count as new after a

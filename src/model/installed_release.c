@@ -61,13 +61,15 @@ void installed_release_replace(struct installed_release *release,
 
 bool installed_release_conclude(struct installed_release *release, const struct turn_request *poll)
 {
-    if (poll->stamp == 0 || poll->stamp != release->stamp)
+    if (poll->stamp == 0 || poll->stamp > release->stamp)
         return false;
-    if (poll->complete && *release->version && span_equal_text(poll->version, release->version))
+    bool is_own = poll->stamp == release->stamp;
+    if (poll->complete && poll->stamp >= release->mark.stamp && *release->version &&
+        span_equal_text(poll->version, release->version))
         release->mark = deploy_mark_make(poll->stamp, poll->version);
-    else if (poll->incomplete && !installed_release_is_complete(release))
+    else if (is_own && poll->incomplete && !installed_release_is_complete(release))
         release->mark = (struct deploy_mark){0};
-    else if (poll->obsolete > release->obsolete && poll->obsolete < release->stamp)
+    else if (is_own && poll->obsolete > release->obsolete && poll->obsolete < release->stamp)
         release->obsolete = poll->obsolete;
     else
         return false;

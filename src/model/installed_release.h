@@ -57,7 +57,8 @@ void installed_release_replace(struct installed_release *release,
                                const struct installed_release *next);
 
 /* Applies a poll with which a deploy announces its success: gives the mark, drops a kept one, or
- * records an obsolete one. Returns false for any other poll, and for a deploy that did not install this release. */
+ * records an obsolete one. Returns false for any other poll, and for a deploy that did not install this
+ * release. The mark of a joint deploy also goes to its later parts, where it is a kept one. */
 bool installed_release_conclude(struct installed_release *release, const struct turn_request *poll);
 
 /* --- reports and tags --- */

@@ -1,13 +1,15 @@
 /* Sends the outcome in a poll, and repeats that until each report shows it (see completion.h). */
 #include "completion.h"
 
+#include "joint_deploy.h"
 #include "loop.h"
 #include "stop_signals.h"
-#include "survey.h"
 
 #include <poll.h>
 
 #define CONSEQUENCE "so instances that missed it will not count as outdated"
+#define UNCONFIRMED_WARNING                                                                        \
+    "warning: this deploy may not be marked as complete on every instance: %s"
 
 enum { RETRY_MS = 200 };
 
@@ -38,14 +40,15 @@ static void warn_about_reach(const struct deploy_reach *reach)
                reach->done, reach->down);
 }
 
-/* Makes each instance due that has not saved the change, and returns one of them, or NULL. One with
- * another stamp has had the turn of a later deploy. */
+/* Makes each instance due that has not saved the change, and returns one of them, or NULL. One that
+ * has neither the stamp nor its mark has had the turn of a later deploy. */
 static const struct surveyed_instance *select_unconfirmed(struct survey *survey, uint64_t stamp)
 {
     const struct surveyed_instance *example = NULL;
     for (size_t i = 0; i < survey->count; i++) {
         struct surveyed_instance *instance = &survey->instances[i];
-        instance->is_due |= instance->report.stamp == stamp && instance->report.saving;
+        bool is_changed = instance->report.stamp == stamp || instance->release.mark.stamp == stamp;
+        instance->is_due |= is_changed && instance->report.saving;
         if (instance->is_due)
             example = instance;
     }
@@ -57,27 +60,35 @@ static bool has_installed(const struct rollout_instance *instance)
     return instance->phase >= TURN_RECOVERING && instance->exit_status == 0;
 }
 
-static bool announce(const struct rolling_query *rolling, const struct rollout *rollout,
-                     struct turn_request request, struct rpc_client *client, struct buffer *error)
+/* Sends the request to the deploy's instances, and to those that are due in `survey`. */
+static bool announce_with(struct survey *survey, const struct rolling_query *rolling,
+                          const struct rollout *rollout, struct turn_request request,
+                          struct rpc_client *client, struct buffer *error)
 {
-    request.stamp = rollout->stamp;
     request.version = rolling->query->payload;
-    SCOPED(survey_fini) struct survey survey = {0};
     for (size_t i = 0; i < rollout->count; i++) {
         const struct rollout_instance *instance = rollout->instances[i];
         if (has_installed(instance) && instance->view.presence == PRESENCE_ALIVE &&
-            !survey_add(&survey, instance->name))
+            !survey_add(survey, instance->name))
             return buffer_refuse(error, "out of memory");
     }
     for (uint64_t deadline = loop_now() + ROLLOUT_SILENCE_NS;; poll(NULL, 0, RETRY_MS)) {
-        if (!survey_run(&survey, rolling, request, client, error))
+        if (!survey_run(survey, rolling, request, client, error))
             return false;
-        const struct surveyed_instance *unconfirmed = select_unconfirmed(&survey, rollout->stamp);
+        const struct surveyed_instance *unconfirmed = select_unconfirmed(survey, request.stamp);
         if (!unconfirmed)
             return true;
         if (stop_signal || loop_now() >= deadline)
             return buffer_refuse(error, "%.*s has not confirmed it", SPAN_PRINT(unconfirmed->name));
     }
+}
+
+static bool announce(const struct rolling_query *rolling, const struct rollout *rollout,
+                     struct turn_request request, struct rpc_client *client, struct buffer *error)
+{
+    SCOPED(survey_fini) struct survey survey = {0};
+    request.stamp = rollout->stamp;
+    return announce_with(&survey, rolling, rollout, request, client, error);
 }
 
 static bool has_skipped(const struct rollout *rollout)
@@ -145,21 +156,46 @@ bool deploy_retire_lost_mark(const struct rolling_query *rolling, const struct r
     return true;
 }
 
+/* Returns whether this restricted deploy is the last part of a complete one. */
+static bool conclude_jointly(const struct rolling_query *rolling, const struct rollout *rollout,
+                             struct deploy_reach reach, struct rpc_client *client)
+{
+    SCOPED(survey_fini) struct survey others = {0};
+    struct joint_deploy joint;
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (!joint_deploy_find(&joint, &others, rolling, rollout, client))
+        return false;
+    reach.restricted = false;
+    reach.done += joint.others_done;
+    reach.stamped += joint.others_done;
+    if (!deploy_is_complete(&reach)) {
+        warn_about_reach(&reach);
+        return false;
+    }
+    const struct turn_request mark = {.stamp = joint.stamp, .complete = true};
+    if (announce_with(&others, rolling, rollout, mark, client, &error))
+        advise("the other available instances have %.*s already, so it is now the last complete "
+               "version of %s",
+               SPAN_PRINT(rolling->query->payload), rolling->service);
+    else
+        advise(UNCONFIRMED_WARNING, buffer_text(&error));
+    return true;
+}
+
 bool deploy_conclude(const struct rolling_query *rolling, const struct rollout *rollout,
                      struct rpc_client *client)
 {
     const struct deploy_reach reach = reach_of(rollout);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (reach.restricted)
-        return false;
+        return conclude_jointly(rolling, rollout, reach, client);
     if (!deploy_is_complete(&reach)) {
         warn_about_reach(&reach);
         drop_kept_marks(rolling, rollout, client);
         return false;
     }
     if (!announce(rolling, rollout, (struct turn_request){.complete = true}, client, &error))
-        advise("warning: this deploy may not be marked as complete on every instance: %s",
-               buffer_text(&error));
+        advise(UNCONFIRMED_WARNING, buffer_text(&error));
     else if (has_skipped(rollout))
         advise("once the skipped instances are back, run: serf deploy -catch-up %s",
                rolling->service);

@@ -4,9 +4,9 @@
 
 #include "rolling_query.h"
 
-/* Marks the instances if the deploy is complete, and otherwise drops the mark that their turns have
- * kept. Waits until they have saved that. The release is installed in any case, so a problem is only
- * a warning. Returns whether the deploy is complete. */
+/* Marks the instances if the deploy is complete, alone or jointly (joint_deploy.h), and otherwise drops
+ * the mark that their turns have kept. Waits until they have saved that. The release is installed in any
+ * case, so a problem is only a warning. Returns whether the deploy is complete. */
 bool deploy_conclude(const struct rolling_query *rolling, const struct rollout *rollout,
                      struct rpc_client *client);
 

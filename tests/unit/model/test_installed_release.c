@@ -70,6 +70,14 @@ TEST(only_the_deploy_that_installed_a_release_replaces_or_drops_its_kept_mark)
     assert_mark(after_poll(marked, 10, "v1", false), 10, "v1");
 }
 
+TEST(the_later_parts_of_a_joint_deploy_keep_the_mark_of_the_earliest)
+{
+    assert_mark(after_poll(kept, 15, "v2", true), 15, "v2");
+    assert_mark(after_poll(kept, 15, "v3", true), 10, "v1");
+    assert_mark(after_poll(kept, 15, "v2", false), 10, "v1");
+    assert_mark(after_poll(kept, 5, "v2", true), 10, "v1");
+}
+
 TEST(an_obsolete_mark_is_recorded_only_with_the_stamp_of_the_deploy_and_outlasts_later_turns)
 {
     struct installed_release release = {.version = "v2", .stamp = 20};

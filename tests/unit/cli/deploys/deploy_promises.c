@@ -30,6 +30,8 @@ const char *const promise_texts[PROMISES] = {
     [PROMISE_WAITS_FOR_CATCH_UP] = "a catch-up's script does not stop a deploy",
     [PROMISE_DEPLOY_GOES_FIRST] = "a deploy's turn goes ahead of queued catch-ups",
     [PROMISE_ONLY_COMPLETE] = "a catch-up spreads no canary and no failed release",
+    [PROMISE_PARTS_ADD_UP] = "filtered deploys that reach every instance are complete",
+    [PROMISE_TOO_FEW_PARTS] = "filtered deploys that leave out an instance are not complete",
     [PROMISE_NOT_OBSOLETE] = "a catch-up installs nothing before the last complete deploy",
     [PROMISE_NO_DOWNGRADE] = "a catch-up replaces a known version only with a later one",
     [PROMISE_ONE_DRAIN] = "catch-ups never drain serving instances at the same time",
@@ -114,8 +116,9 @@ static unsigned order_of(const struct audit *audit, const char *version)
 /* A command that is killed after its summary may have told only some of its instances. */
 static bool may_be_complete(const struct run *deploy)
 {
-    return !deploy->node && !deploy->has_stopped && !deploy->is_incomplete &&
-           memchr(deploy->is_done, true, FLEET_MAX);
+    return deploy->has_covered ||
+           (!deploy->node && !deploy->has_stopped && !deploy->is_incomplete &&
+            memchr(deploy->is_done, true, FLEET_MAX));
 }
 
 static unsigned last_that_may_be_complete(const struct audit *audit)
@@ -186,8 +189,10 @@ static void on_line(struct pipeline *pipeline, struct span line)
     audit_trace(audit, "[%s %s] %.*s", run->service == WEB ? "web" : "api",
                 run->command.host ? run->command.host->name : run->version, SPAN_PRINT(line));
     audit->speaker = run;
-    if (span_cut_start(line, "Done: ", &rest))
+    if (span_cut_start(line, "Done: ", &rest)) {
         read_names(world, rest, run->is_done);
+        run->summary_at = world->now;
+    }
     if (span_cut_start(line, "Untouched: ", &rest) && !is_catch_up(run))
         read_names(world, rest, run->is_untouched);
     if (span_cut_start(line, "Deploying to ", &rest))
@@ -195,6 +200,7 @@ static void on_line(struct pipeline *pipeline, struct span line)
     if (span_cut_start(line, "Waiting for the turn of an earlier rollout to end on ", &rest))
         run->awaited = world_find_machine(world, rest);
     run->has_stopped |= span_starts_with(line, "Error");
+    run->has_completed |= span_contains(line, "it is now the last complete version");
     run->has_warned |= span_contains(line, "warning: this deploy");
     if (run->service == WEB && span_contains(line, "this deploy is not complete")) {
         run->is_incomplete = true;
@@ -272,8 +278,10 @@ static void check_script(struct world *world, struct pipeline *pipeline, size_t 
     } else {
         const struct visit *visit = &pipeline->visits[index];
         require_always(audit, PROMISE_RAN_ONCE, visit->runs == 0 || visit->has_shut_down_in_turn);
-        if (run->order == 0)
-            run->order = ++audit->last_order;
+        struct run *first = run->first_part ? run->first_part : run;
+        if (first->order == 0)
+            first->order = ++audit->last_order;
+        run->order = first->order;
         if (run->node)
             audit->histories[index].witnessed = 0;
     }
@@ -402,10 +410,66 @@ static void note_witness(struct audit *audit, const struct run *run, size_t inde
     }
 }
 
+/* Returns whether the version is on a second machine, and on each that the command must have seen. */
+static bool may_have_covered(const struct audit *audit, const struct run *part)
+{
+    const struct world *world = audit->shell.world;
+    size_t reached = 0;
+    for (size_t i = 0; i < world->count; i++) {
+        uint64_t since = audit->histories[i].available_since;
+        if (strcmp(world->machines[i].installed, part->version) == 0)
+            reached++;
+        else if (since && since + NEWS_NS <= part->summary_at)
+            return false;
+    }
+    return reached > 1;
+}
+
+/* Returns whether all other machines have either served the version or been off since before the
+ * part began, and the former are the majority. */
+static bool has_surely_covered(const struct audit *audit, const struct run *part)
+{
+    const struct world *world = audit->shell.world;
+    size_t reached = 0;
+    for (size_t i = 0; i < world->count; i++) {
+        const struct machine *machine = &world->machines[i];
+        bool has_version = strcmp(machine->installed, part->version) == 0;
+        uint64_t since = has_version ? audit->histories[i].serving_version_since : 0;
+        reached += since != 0;
+        since = since ? since : machine->down_since;
+        if (machine != part->node &&
+            (!since || since + DETECTION_NS + NEWS_NS > part->command.pipeline.start_at))
+            return false;
+    }
+    return reached > 1 && 2 * reached >= world->count;
+}
+
+static void check_part(struct audit *audit, const struct run *part)
+{
+    const struct world *world = audit->shell.world;
+    bool was_complete = last_known_complete(audit, world->now) == part->order;
+    if (!part->first_part->has_covered && part->command.has_succeeded)
+        require(audit, PROMISE_TOO_FEW_PARTS, !part->has_completed);
+    if (part->is_undisturbed && part->command.has_succeeded && !was_complete &&
+        has_surely_covered(audit, part))
+        require(audit, PROMISE_PARTS_ADD_UP, part->has_completed);
+    for (size_t i = 0; i < world->count && part->has_completed; i++) {
+        struct instance_history *history = &audit->histories[i];
+        if (history->available_since &&
+            history->available_since + NEWS_NS < part->command.pipeline.start_at &&
+            strcmp(claimed_version(&world->machines[i]), part->version) == 0) {
+            history->witnessed = part->order;
+            history->witness_since = 0;
+        }
+    }
+}
+
 static void check_end(struct audit *audit, const struct run *run)
 {
     const struct world *world = audit->shell.world;
     check_expected_success(audit, run);
+    if (run->first_part)
+        check_part(audit, run);
     for (size_t i = 0; i < world->count && run->service == WEB; i++) {
         if (run->node && run->node != &world->machines[i])
             continue;
@@ -563,6 +627,8 @@ void audit_step(struct audit *audit)
     for (size_t i = 0; i < audit->run_count; i++) {
         struct run *run = audit->runs[i];
         follow_stall(world, run);
+        if (run->first_part && run->summary_at && !run->has_stopped && is_running(run))
+            run->first_part->has_covered |= may_have_covered(audit, run);
         if (world_command_step(&run->command))
             check_end(audit, run);
     }

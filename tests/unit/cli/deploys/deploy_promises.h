@@ -3,7 +3,8 @@
  *
  * It sees what a user could: the output and the status of each command, the scripts that have run,
  * and the version and the health that each agent publishes. It never reads a stamp, a mark or a rank.
- * Each deploy has a version of its own, so a version tells which deploy a release came from. */
+ * Each deploy has a version of its own, so a version tells which deploy a release came from. Only
+ * the parts of a joint deploy (joint_deploy.h) share one, and count as one deploy. */
 #ifndef TESTS_DEPLOY_PROMISES_H
 #define TESTS_DEPLOY_PROMISES_H
 
@@ -36,6 +37,8 @@ enum promise {
     PROMISE_WAITS_FOR_CATCH_UP,
     PROMISE_DEPLOY_GOES_FIRST,
     PROMISE_ONLY_COMPLETE,
+    PROMISE_PARTS_ADD_UP,
+    PROMISE_TOO_FEW_PARTS,
     PROMISE_NOT_OBSOLETE,
     PROMISE_NO_DOWNGRADE,
     PROMISE_ONE_DRAIN,
@@ -61,14 +64,18 @@ struct run {
     uint64_t settle, timeout;
 
     /* Set by the scenario. */
-    bool is_routine; /* nothing happens that may stop it */
-    bool is_final;   /* it has begun after the last fault */
+    bool is_routine;     /* nothing happens that may stop it */
+    bool is_undisturbed; /* only routine changes happen, but its machine may be away */
+    bool is_final;       /* it has begun after the last fault */
     bool has_met_scale_in, has_met_restart;
     uint64_t stalled_until;
+    struct run *first_part; /* an earlier deploy of the same version, or NULL */
 
     /* These are private. */
     unsigned order; /* among the deploys, by their first script; 0 before that */
-    uint64_t stalled_for;
+    uint64_t stalled_for, summary_at;
+    bool has_covered;   /* for a first part: it and the later ones have reached the whole service */
+    bool has_completed; /* a later part has said so */
     const struct machine *awaited; /* whose earlier turn it has last waited for, or NULL */
     bool has_stopped, is_incomplete, has_warned, has_met_catch_up;
     bool is_done[FLEET_MAX], is_untouched[FLEET_MAX];

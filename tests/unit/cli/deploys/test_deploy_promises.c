@@ -27,7 +27,7 @@ struct schedule {
 struct scenario {
     struct audit audit;
     struct world *world;
-    bool is_routine, catches_up_at_boot;
+    bool is_routine, has_parts, catches_up_at_boot;
     bool has_stalls; /* commands often stall between announcing a step and taking it */
     struct schedule schedules[FLEET_MAX];
     struct run *deploy; /* the last one of "web" */
@@ -546,6 +546,30 @@ static void run_deploys(struct scenario *scenario, uint64_t count)
     }
 }
 
+/* Deploys one version to one machine after another, and sometimes leaves one out. */
+static void run_parts(struct scenario *scenario)
+{
+    const struct audit *audit = &scenario->audit;
+    struct run *first = NULL;
+    for (size_t i = 0; i < scenario->world->count && !audit->violation; i++) {
+        if (one_in(scenario, 8))
+            continue;
+        run_until(scenario, within(scenario, 12) + SECONDS(5));
+        struct run *part = scenario->deploy = new_deploy(scenario, WEB);
+        part->node = &scenario->world->machines[i];
+        part->is_undisturbed = scenario->is_routine;
+        part->first_part = first;
+        if (first)
+            memcpy(part->version, first->version, sizeof part->version);
+        else
+            first = part;
+        start(scenario, part, one_in(scenario, 2) ? "" : " -min-healthy=0");
+        while (is_running(part) && !audit->violation)
+            step_with_incidents(scenario);
+    }
+    run_catch_ups(scenario);
+}
+
 static bool is_quiet(struct scenario *scenario)
 {
     const struct world *world = scenario->world;
@@ -574,7 +598,7 @@ static void await_quiet(struct scenario *scenario)
 }
 
 /* Whatever has happened, no state is left that a good deploy cannot get past. After routine
- * changes, a catch-up is enough. */
+ * changes, a catch-up is enough, unless parts have left it nothing to install. */
 static void recover(struct scenario *scenario)
 {
     struct world *world = scenario->world;
@@ -589,7 +613,8 @@ static void recover(struct scenario *scenario)
     await_quiet(scenario);
     if (scenario->audit.violation)
         return;
-    struct run *run = scenario->is_routine ? new_run(scenario, WEB) : new_deploy(scenario, WEB);
+    bool needs_deploy = !scenario->is_routine || scenario->has_parts;
+    struct run *run = needs_deploy ? new_deploy(scenario, WEB) : new_run(scenario, WEB);
     run->is_final = run->no_skip = true;
     start(scenario, run, " -batch=100% -min-healthy=0");
     await_quiet(scenario);
@@ -614,6 +639,7 @@ static const char *play(uint64_t seed, FILE *trace, size_t *tested, struct case_
     SCOPED(scenario_fini)
     struct scenario scenario = {.world = world_new(seed, (size_t)(3 + seed % 4)),
                                 .audit.trace = trace,
+                                .has_parts = seed % 11 == 0,
                                 .history = history,
                                 .omitted = omitted};
     draw_world(&scenario);
@@ -624,7 +650,10 @@ static const char *play(uint64_t seed, FILE *trace, size_t *tested, struct case_
     bool begins_with_catch_ups = one_in(&scenario, 3);
     if (begins_with_catch_ups)
         run_catch_ups(&scenario);
-    run_deploys(&scenario, begins_with_catch_ups ? 1 : 1 + world_draw(scenario.world, 3));
+    if (scenario.has_parts)
+        run_parts(&scenario);
+    else
+        run_deploys(&scenario, begins_with_catch_ups ? 1 : 1 + world_draw(scenario.world, 3));
     recover(&scenario);
     for (size_t i = 0; i < PROMISES; i++)
         tested[i] += scenario.audit.is_tested[i];
