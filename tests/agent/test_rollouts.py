@@ -1,6 +1,7 @@
 """The promises of `serf query -rolling` with real agents. The decisions are checked under random faults in
 tests/unit/cli/deploys, so these tests are about what the agent and the command contribute."""
 
+import contextlib
 import json
 import shlex
 import signal
@@ -210,6 +211,31 @@ def test_rollouts_over_disjoint_selections_run_side_by_side(site):
         assert site.serf(*ROLLING, "-node=b", "restart").returncode == 0
         site.proceed()
         assert first.wait(TIMEOUT_S) == 0
+
+
+@pytest.mark.parametrize("names, min_healthy", [("ab", 1), ("abc", 1), ("abc", 2)])
+def test_rollouts_that_start_together_keep_min_healthy_between_them(site, names, min_healthy):
+    site.start(names)
+    site.release("touch $SERF_SELF_NAME.down; sleep 2; ls *.down | wc -l >>counts; rm $SERF_SELF_NAME.down")
+    with contextlib.ExitStack() as stack:
+        rollouts = [stack.enter_context(site.background(*ROLLING, f"-min-healthy={min_healthy}", f"-node={name}", "restart"))
+                    for name in names]
+        statuses = [rollout.wait(len(names) * TIMEOUT_S) for rollout in rollouts]
+    assert max(map(int, (site.directory / "counts").read_text().split())) <= len(names) - min_healthy
+    assert statuses == [0] * len(names) and sorted(site.restarts()) == list(names)
+
+
+def test_a_rollout_waits_for_the_turn_of_another_instead_of_refusing_its_own(site):
+    site.start("ab")
+    site.release(f"[ $SERF_SELF_NAME = b ] || {{ {PAUSE}; }}")
+    with site.background(*ROLLING, "-node=a", "restart") as first:
+        site.wait_paused()
+        site.wait(a="maint")
+        with site.background(*ROLLING, "-node=b", "restart") as second:
+            assert any("another rollout to finish with a" in line for line in second.stdout)
+            assert site.restarts() == "a"
+            site.proceed()
+            assert first.wait(TIMEOUT_S) == second.wait(TIMEOUT_S) == 0
 
 
 def test_a_restart_in_mid_turn_is_reported_and_the_surviving_handler_holds_up_a_retry(site, cluster):

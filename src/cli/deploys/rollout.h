@@ -21,7 +21,8 @@
  *    an instance, any number may drain and then leave, even within their turns.
  * 4. No turn starts while one of an earlier rollout is running on a selected instance. Of two
  *    overlapping rollouts, the later one takes over, and neither succeeds once the other has
- *    overwritten its work. Rollouts over disjoint selections run side by side.
+ *    overwritten its work. Rollouts over disjoint selections run side by side, unless
+ *    promise 8 makes them depend on each other's instances (rollout_rivals.h).
  * 5. Lost packets cost seconds, no handler runs twice, and an agent that restarts while its
  *    handlers run is reported as soon as it answers again.
  * 6. The first instance goes alone and is verified, so a release that is broken everywhere reaches
@@ -137,6 +138,7 @@ enum rollout_status {
     ROLLOUT_AWAITS_STEADINESS,
     ROLLOUT_AWAITS_CHECKS,
     ROLLOUT_AWAITS_DOUBTED, /* on which -min-healthy depends */
+    ROLLOUT_AWAITS_RIVAL,   /* which holds such an instance */
     ROLLOUT_SUCCEEDED,
     ROLLOUT_NO_INSTANCE,
     ROLLOUT_WOULD_SKIP,
@@ -147,6 +149,7 @@ enum rollout_status {
     ROLLOUT_STILL_QUEUED,
     ROLLOUT_SILENT,
     ROLLOUT_STILL_DOUBTED,
+    ROLLOUT_STILL_HELD,
     /* The rest are failures of the subject. */
     ROLLOUT_NO_RESPONSE,
     ROLLOUT_NO_HANDLER,
@@ -183,8 +186,12 @@ struct rollout_instance {
     uint64_t cleared_at;       /* likewise, for the last report without a failed run of a check */
     uint64_t healthy_since;    /* after the handlers, or 0; also numbers the trial */
     uint64_t left_at;          /* after its turn, or 0 */
+    uint64_t claimed_at;       /* since when other rollouts can see this one on it, or 0 */
     uint64_t rival_rank;       /* of another rollout that is polling it, or 0 */
     bool runs_a_turn;          /* by its last answer, even if it is not selected */
+    bool awaits_rival;         /* likewise: that rollout has yet to give it a turn */
+    bool is_held;              /* likewise; see rollout_rivals.h */
+    bool says_passing;         /* likewise */
     uint8_t exit_status;       /* of its handlers */
     bool holds_next_turn;      /* until it is verified */
     bool is_doubted;           /* its last answer was not one of a perfectly healthy instance */
@@ -216,6 +223,8 @@ struct rollout {
         enum batch_group group;
     } batch;
     bool polls_unselected;     /* because -min-healthy depends on them */
+    bool polls_unhealthy;      /* those too, because too few are healthy */
+    bool gives_way;            /* see rollout_rivals.h */
     bool turns_restart_agents; /* as when the release reboots its machine */
     uint64_t
         claimed_at; /* since when other catch-ups can see this one on its next instance, or 0 */

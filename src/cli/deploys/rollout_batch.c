@@ -2,6 +2,7 @@
 #include "rollout_batch.h"
 
 #include "rollout_catch_up.h"
+#include "rollout_rivals.h"
 
 #include <limits.h>
 
@@ -57,11 +58,11 @@ enum standing { STANDING_UNAVAILABLE, STANDING_DOUBTED, STANDING_UNCONFIRMED, ST
 struct tally {
     size_t counts[STANDING_CONFIRMED + 1];
     struct rollout_instance *examples[STANDING_CONFIRMED + 1];
+    size_t held; /* of the unconfirmed ones, by an earlier answer */
 };
 
 /* No batch begins without a fresh report from every selected instance. */
-static enum standing standing_of(const struct rollout *rollout,
-                                 const struct rollout_instance *instance)
+static enum standing standing_of(const struct rollout_instance *instance, bool has_answered)
 {
     enum fitness fitness =
         fitness_of(instance_is_alive(instance), instance->view.unreachable, instance->view.state);
@@ -69,22 +70,20 @@ static enum standing standing_of(const struct rollout *rollout,
         return STANDING_UNAVAILABLE;
     if (instance->is_doubted)
         return STANDING_DOUBTED;
-    bool is_known = instance_is_selected(instance) || instance_is_silent(instance) ||
-                    instance->answered_at >= rollout->fresh_from;
+    bool is_known = instance_is_selected(instance) || instance_is_silent(instance) || has_answered;
     return is_known ? STANDING_CONFIRMED : STANDING_UNCONFIRMED;
 }
 
 /* For the turn of an outdated instance, its like count too. Otherwise a quorum with two of them could
  * never be brought up to date. */
-static enum standing standing_as_voter(const struct rollout *rollout,
-                                       const struct rollout_instance *instance)
+static enum standing standing_as_voter(const struct rollout_instance *instance, bool has_answered)
 {
     if (instance->view.state != HEALTH_FAILING)
-        return standing_of(rollout, instance);
+        return standing_of(instance, has_answered);
     if (!instance_is_alive(instance) || instance->view.unreachable ||
         instance_is_in_turn(instance) || instance_is_silent(instance))
         return STANDING_UNAVAILABLE;
-    if (instance_is_selected(instance) || instance->answered_at >= rollout->fresh_from)
+    if (instance_is_selected(instance) || has_answered)
         return instance->is_only_outdated ? STANDING_CONFIRMED : STANDING_UNAVAILABLE;
     return instance->view.outdated ? STANDING_UNCONFIRMED : STANDING_UNAVAILABLE;
 }
@@ -94,11 +93,16 @@ static struct tally tally_others(const struct rollout *rollout, const struct rol
     struct tally tally = {0};
     for (size_t i = 0; i < rollout->count; i++) {
         struct rollout_instance *other = rollout->instances[i];
+        bool has_answered = rivals_have_answered(rollout, other, next);
         enum standing standing = instance_may_be_a_voter(rollout, next)
-                                     ? standing_as_voter(rollout, other)
-                                     : standing_of(rollout, other);
+                                     ? standing_as_voter(other, has_answered)
+                                     : standing_of(other, has_answered);
         if (other == next)
             standing = STANDING_UNAVAILABLE;
+        if (standing != STANDING_UNAVAILABLE && rivals_hold(rollout, other)) {
+            standing = has_answered ? STANDING_UNAVAILABLE : STANDING_UNCONFIRMED;
+            tally.held += !has_answered;
+        }
         tally.counts[standing]++;
         tally.examples[standing] = other;
     }
@@ -117,6 +121,13 @@ static uint64_t others_needed(const struct rollout *rollout, const struct rollou
 size_t batch_count_healthy(const struct rollout *rollout, const struct rollout_instance *next)
 {
     return rollout->count - tally_others(rollout, next).counts[STANDING_UNAVAILABLE];
+}
+
+bool batch_is_short(const struct rollout *rollout, const struct rollout_instance *next)
+{
+    const struct tally tally = tally_others(rollout, next);
+    size_t listed = rollout->count - tally.counts[STANDING_UNAVAILABLE];
+    return listed - tally.held < others_needed(rollout, next);
 }
 
 bool batch_can_spare(const struct rollout *rollout, const struct rollout_instance *next)

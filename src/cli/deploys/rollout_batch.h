@@ -22,6 +22,9 @@ size_t batch_size(const struct rollout *rollout);
  * and reachable, and that are not in their turn. */
 size_t batch_count_healthy(const struct rollout *rollout, const struct rollout_instance *next);
 
+/* Returns whether too few of those are free of rivals (rollout_rivals.h) for the turn of `next`. */
+bool batch_is_short(const struct rollout *rollout, const struct rollout_instance *next);
+
 /* Returns whether -min-healthy lets the turn of `next` begin now. */
 bool batch_can_spare(const struct rollout *rollout, const struct rollout_instance *next);
 

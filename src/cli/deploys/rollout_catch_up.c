@@ -53,16 +53,10 @@ static bool needs_claim(const struct rollout *rollout, const struct rollout_inst
            (next->view.state < HEALTH_FAILING || instance_may_be_a_voter(rollout, next));
 }
 
-/* The claim is the agent's `busy`, which each poll renews. */
-static bool shows_claim(const struct rollout_instance *next, uint64_t now)
-{
-    return now < next->heard_at + TURN_BUSY_NS;
-}
-
 void catch_up_review_claim(struct rollout *rollout, const struct rollout_instance *next,
                            uint64_t now)
 {
-    if (!next || !needs_claim(rollout, next) || !shows_claim(next, now))
+    if (!next || !needs_claim(rollout, next) || !instance_shows_claim(next, now))
         rollout->claimed_at = 0;
 }
 
@@ -92,7 +86,7 @@ struct rollout_instance *catch_up_claim(struct rollout *rollout, struct rollout_
     *status = ROLLOUT_AWAITS_REPORT;
     if (!needs_claim(rollout, next))
         return NULL;
-    if (!shows_claim(next, now))
+    if (!instance_shows_claim(next, now))
         return next;
     if (rollout->claimed_at == 0)
         rollout->claimed_at = now;
@@ -177,7 +171,7 @@ void catch_up_note_report(struct rollout *rollout, struct rollout_instance *inst
         restart_step(rollout, &instance->report, before, polled_at);
     if (instance->phase != TURN_RUNNING)
         return;
-    if (!shows_claim(instance, polled_at))
+    if (!instance_shows_claim(instance, polled_at))
         rollout->claimed_at = 0;
     if ((instance_is_queued(rollout, instance) && instance->report.behind_catch_up) ||
         catch_up_has_overtaken(rollout, instance))
@@ -190,7 +184,8 @@ uint64_t catch_up_allowance(enum rollout_status status, const struct rollout_ins
     if (instance_is_in_turn(subject))
         return subject->excused;
     bool is_awaited =
-        status == ROLLOUT_AWAITS_OTHER_TURN && turn_is_of_catch_up(subject->report.owner);
+        (status == ROLLOUT_AWAITS_OTHER_TURN && turn_is_of_catch_up(subject->report.owner)) ||
+        (status == ROLLOUT_AWAITS_RIVAL && turn_is_of_catch_up(subject->rival_rank));
     return is_awaited ? ROLLOUT_CATCH_UP_TURN_NS : 0;
 }
 

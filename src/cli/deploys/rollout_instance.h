@@ -39,6 +39,12 @@ static inline bool instance_has_serf_agent(const struct rollout_instance *instan
     return instance->report.agent == 0;
 }
 
+/* Returns whether its agent shows this rollout to others as `busy`, which each poll renews. */
+static inline bool instance_shows_claim(const struct rollout_instance *instance, uint64_t now)
+{
+    return now < instance->heard_at + TURN_BUSY_NS;
+}
+
 /* Gossip and reports overtake each other, so neither is trusted while they differ. */
 static inline bool instance_is_consistent(const struct rollout_instance *instance)
 {

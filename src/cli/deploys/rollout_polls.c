@@ -11,9 +11,11 @@ bool polls_include(const struct rollout *rollout, const struct rollout_instance 
 {
     bool may_count = instance->view.state == HEALTH_PASSING ||
                      (instance->view.outdated && rollout->options.min_healthy > 1);
+    if (rollout->gives_way && instance->view.selected && instance->phase == TURN_PENDING)
+        return false;
     return instance_is_alive(instance) &&
            (instance_is_selected(instance) || rollout->claimed_at != 0 ||
-            (rollout->polls_unselected && may_count));
+            rollout->polls_unhealthy || (rollout->polls_unselected && may_count));
 }
 
 /* A query for HashiCorp Serf is gossiped to every member, so it is sent only for a needed ack. */

@@ -131,6 +131,16 @@ static bool append_sentence(struct buffer *out, const struct rollout *rollout,
                              "-min-healthy depends on %s, which has not passed its checks again; "
                              "try again when it has",
                              name);
+    case ROLLOUT_AWAITS_RIVAL:
+        return buffer_printf(
+            out,
+            "Waiting for another rollout to finish with %s, because -min-healthy depends on it",
+            name);
+    case ROLLOUT_STILL_HELD:
+        return buffer_printf(out,
+                             "-min-healthy depends on %s, where another rollout is still at work "
+                             "after %s (-timeout); try again when that has ended",
+                             name, timeout);
     case ROLLOUT_WOULD_SKIP:
         return buffer_printf(
             out, "%s %s, and would be skipped (-no-skip)%s", name, phrase,

@@ -117,8 +117,8 @@ static unsigned order_of(const struct audit *audit, const char *version)
 static bool may_be_complete(const struct run *deploy)
 {
     return deploy->has_covered ||
-           (!deploy->node && !deploy->has_stopped && !deploy->is_incomplete &&
-            memchr(deploy->is_done, true, FLEET_MAX));
+           ((!deploy->node || deploy->was_alone) && !deploy->has_stopped &&
+            !deploy->is_incomplete && memchr(deploy->is_done, true, FLEET_MAX));
 }
 
 static unsigned last_that_may_be_complete(const struct audit *audit)
@@ -171,6 +171,18 @@ static void check_earlier_scripts(struct audit *audit, const struct run *deploy)
     }
 }
 
+/* A filter that leaves out no known instance is no restriction. */
+static bool may_be_alone(const struct audit *audit, const struct machine *machine)
+{
+    const struct world *world = audit->shell.world;
+    for (size_t i = 0; i < world->count; i++) {
+        uint64_t listed_at = audit->histories[i].listed_at;
+        if (&world->machines[i] != machine && listed_at && listed_at + NEWS_NS < world->now)
+            return false;
+    }
+    return true;
+}
+
 static void on_turn(struct audit *audit, struct run *run, struct span name)
 {
     const struct world *world = audit->shell.world;
@@ -192,6 +204,7 @@ static void on_line(struct pipeline *pipeline, struct span line)
     if (span_cut_start(line, "Done: ", &rest)) {
         read_names(world, rest, run->is_done);
         run->summary_at = world->now;
+        run->was_alone = may_be_alone(audit, run->node);
     }
     if (span_cut_start(line, "Untouched: ", &rest) && !is_catch_up(run))
         read_names(world, rest, run->is_untouched);
@@ -410,7 +423,8 @@ static void note_witness(struct audit *audit, const struct run *run, size_t inde
     }
 }
 
-/* Returns whether the version is on a second machine, and on each that the command must have seen. */
+/* Returns whether the version is on each machine that the command must have seen, and on a second
+ * one if there is any. */
 static bool may_have_covered(const struct audit *audit, const struct run *part)
 {
     const struct world *world = audit->shell.world;
@@ -422,7 +436,7 @@ static bool may_have_covered(const struct audit *audit, const struct run *part)
         else if (since && since + NEWS_NS <= part->summary_at)
             return false;
     }
-    return reached > 1;
+    return reached > 1 || part->was_alone;
 }
 
 /* Returns whether all other machines have either served the version or been off since before the

@@ -77,7 +77,7 @@ struct run {
     bool has_covered;   /* for a first part: it and the later ones have reached the whole service */
     bool has_completed; /* a later part has said so */
     const struct machine *awaited; /* whose earlier turn it has last waited for, or NULL */
-    bool has_stopped, is_incomplete, has_warned, has_met_catch_up;
+    bool was_alone, has_stopped, is_incomplete, has_warned, has_met_catch_up;
     bool is_done[FLEET_MAX], is_untouched[FLEET_MAX];
     bool
         has_stale_start[FLEET_MAX]; /* it has stalled between deciding on the turn and sending it */

@@ -546,17 +546,19 @@ static void run_deploys(struct scenario *scenario, uint64_t count)
     }
 }
 
-/* Deploys one version to one machine after another, and sometimes leaves one out. */
+/* Deploys one version to one machine after another, in two rounds that may both miss one. */
 static void run_parts(struct scenario *scenario)
 {
     const struct audit *audit = &scenario->audit;
     struct run *first = NULL;
-    for (size_t i = 0; i < scenario->world->count && !audit->violation; i++) {
-        if (one_in(scenario, 8))
+    for (size_t i = 0; i < 2 * scenario->world->count && !audit->violation; i++) {
+        const struct machine *machine = &scenario->world->machines[i % scenario->world->count];
+        if (one_in(scenario, 4) || !machine_is_up(machine) ||
+            (first && strcmp(machine->installed, first->version) == 0))
             continue;
-        run_until(scenario, within(scenario, 12) + SECONDS(5));
+        run_until(scenario, within(scenario, 8) + SECONDS(scenario->is_routine ? 10 : 1));
         struct run *part = scenario->deploy = new_deploy(scenario, WEB);
-        part->node = &scenario->world->machines[i];
+        part->node = machine;
         part->is_undisturbed = scenario->is_routine;
         part->first_part = first;
         if (first)
@@ -746,11 +748,9 @@ TEST(known_limits_still_apply)
         {1799081562769346, "no-current-instance"},
         {1799080270693416, "hidden-change"}, /* a reset, and a leave before the next poll */
         {1799090890924880, "hidden-change"},
-        {1799094919927264, "hidden-change"}, /* overwritten, and then a leave */
         {1799081235712092, "hidden-change"}, /* a failure during a restart of the agent */
         {1799088469826818, "hidden-change"}, /* a failure just before one */
         {1799094919956696, "hidden-change"},
-        {1799094919977899, "hidden-change"}, /* a restart interrupts a rival's turn */
         {1799081562780424, "hidden-change"}, /* a failure just before maintenance */
         {1799153276835492, "hidden-change"},
         {1799094919978063, "hidden-script"},

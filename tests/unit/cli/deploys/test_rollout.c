@@ -520,6 +520,90 @@ TEST(an_unselected_instance_is_polled_without_a_rank_and_may_stay_silent)
     }
 }
 
+/* --- rollouts over disjoint selections --- */
+
+/* Gives the first `count` machines to one rollout, and as many to another that starts `delay` later. */
+static void split(struct world *world, size_t count, uint64_t min_healthy, uint64_t delay)
+{
+    struct pipeline *first = world->pipelines, *second = first + 1;
+    first->end = second->first = count;
+    second->end = 2 * count;
+    first->rollout.options.min_healthy = second->rollout.options.min_healthy = min_healthy;
+    second->start_at = first->start_at + delay;
+}
+
+/* Runs both rollouts to their end, and returns the most machines that were drained at once. */
+static size_t run_both(struct world *world)
+{
+    size_t most = 0;
+    while (!world->pipelines[0].ended_at || !world->pipelines[1].ended_at) {
+        size_t drained = 0;
+        world_step(world);
+        for (size_t i = 0; i < world->count; i++)
+            drained += world->machines[i].is_drained;
+        most = drained > most ? drained : most;
+    }
+    return most;
+}
+
+TEST(parallel_rollouts_keep_min_healthy_between_them_and_both_succeed)
+{
+    for (uint64_t seed = 0; seed < 600; seed++) {
+        size_t count = 1 + seed % 3;
+        SCOPED(world_free) struct world *world = world_new(seed, 2 * count);
+        uint64_t min_healthy = 1 + world_draw(world, 2 * count - 1);
+        split(world, count, min_healthy, world_draw(world, SECONDS(seed % 4 ? 1 : 40)));
+        world->loss_percent = seed % 5 < 2 ? 10 : 0;
+        world->check_interval = SECONDS(1);
+        for (size_t i = 0; i < PIPELINES; i++)
+            world->pipelines[i].rollout.options.batch = 1 + world_draw(world, 2);
+        assert_in_range(run_both(world), 1, 2 * count - min_healthy);
+        for (size_t i = 0; i < PIPELINES; i++)
+            assert_int_equal(world->pipelines[i].rollout.status, ROLLOUT_SUCCEEDED);
+    }
+}
+
+TEST(parallel_rollouts_that_need_none_of_each_others_instances_do_not_wait)
+{
+    for (size_t count = 1; count <= 2; count++) {
+        WORLD(4);
+        split(world, count, 1, 0);
+        assert_int_equal(run_both(world), 2);
+        assert_in_range(pipeline[0].visits[0].began_at - pipeline->start_at, 0, SECONDS(1));
+        assert_in_range(pipeline[1].visits[count].began_at - pipeline->start_at, 0, SECONDS(1));
+    }
+}
+
+TEST(a_release_that_parallel_rollouts_share_breaks_only_one_of_two_instances)
+{
+    WORLD(2);
+    split(world, 1, 1, 0);
+    pipeline[0].release = pipeline[1].release = RELEASE_BREAKS;
+    pipeline[0].delay = pipeline[1].delay = SECONDS(5);
+    run_both(world);
+    assert_int_equal(pipeline[0].rollout.turns + pipeline[1].rollout.turns, 1);
+}
+
+TEST(a_canary_that_is_settling_counts_for_another_rollout)
+{
+    WORLD(2);
+    split(world, 1, 1, SECONDS(60));
+    pipeline->rollout.options.has_settle = true;
+    pipeline->rollout.options.settle = SECONDS(600);
+    run_both(world);
+    assert_in_range(pipeline[1].visits[1].began_at - pipeline[1].start_at, 0, SECONDS(1));
+}
+
+TEST(the_wait_for_another_rollout_is_limited)
+{
+    WORLD(2);
+    split(world, 1, 1, SECONDS(2));
+    pipeline->release = RELEASE_HANGS;
+    run_both(world);
+    assert_int_equal(pipeline[1].rollout.status, ROLLOUT_STILL_HELD);
+    assert_int_equal(pipeline[1].rollout.turns, 0);
+}
+
 /* --- silence --- */
 
 TEST(a_silent_instance_is_skipped_only_if_it_is_in_maintenance)
