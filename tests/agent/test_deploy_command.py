@@ -137,9 +137,8 @@ def test_a_deploy_leaves_no_tag_on_a_hashicorp_agent(cluster):
 
 
 @pytest.mark.parametrize("example, query", [
-    ("release-scripts/own-handler.json", "deploy-web"), ("rolling-reboot/reboot.json", "reboot"),
-    ("databases/etcd.json", "restart-etcd"), ("databases/redis.json", "restart-redis"),
-    ("databases/patroni.json", "restart-postgres")])
+    ("rolling-reboot/reboot.json", "reboot"), ("databases/etcd.json", "restart-etcd"),
+    ("databases/redis.json", "restart-redis"), ("databases/patroni.json", "restart-postgres")])
 def test_the_handlers_of_the_examples_act_only_in_a_rollout(cluster, tmp_path, example, query):
     def read(path):
         return (REPOSITORY / "examples" / path).read_text("utf-8")
@@ -156,6 +155,20 @@ def test_the_handlers_of_the_examples_act_only_in_a_rollout(cluster, tmp_path, e
     assert done.returncode == 1 and "SERF_ROLLOUT" in done.stderr and not (tmp_path / "acted").exists()
     agent.cli(*ROLLING, *QUICK, query)
     assert (tmp_path / "acted").exists()
+
+
+def test_a_deploy_handler_drains_only_in_a_rollout_and_any_other_also_for_an_ordinary_query(cluster, tmp_path):
+    agent = cluster.prepare(OURS, "a", config={"services": {"web": 80}, **SENDS_OUTPUT})
+    handler, = json.loads((REPOSITORY / "examples/release-scripts/own-handler.json").read_text("utf-8"))["event_handlers"]
+    handler = handler.replace("serf maint", f"{OURS.path} maint -rpc-addr={agent.rpc_address} -delay=0")
+    handler = handler.replace("/usr/local/bin/install-release", f"tee -a {tmp_path}/acted")
+    agent.config["event_handlers"] = [handler, handler.replace("deploy-web", "deploy-config")]
+    ordinary = ("query", "-service=web", "-until-complete", f"-timeout={TIMEOUT_S}s")
+    done = agent.start().run(*ordinary, "deploy-web", "v1")
+    assert done.returncode == 1 and "serf deploy web VERSION" in done.stderr
+    agent.cli("deploy", *QUICK, "web", "v2")
+    agent.cli(*ordinary, "deploy-config", "v3")
+    assert (tmp_path / "acted").read_text().split() == ["v2", "v3"]
 
 
 @pytest.mark.parametrize("declared, handled, typed", [("myapp", ["myapp"], "MyApp"), ("MyApp", ["MyApp"], "myapp"),

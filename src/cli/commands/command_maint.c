@@ -6,8 +6,10 @@
 #include "json_output.h"
 #include "local_services.h"
 #include "readable_text.h"
+#include "release_version.h"
 #include "service_tags.h"
 
+#include <stdlib.h>
 #include <time.h>
 
 static const char help[] =
@@ -154,8 +156,22 @@ static int run_connected(const struct maint_options *options, struct rpc_client 
     return status;
 }
 
+/* Returns whether this runs in the service's deploy handler, but for an ordinary query. */
+static bool is_deploy_without_rollout(const char *service)
+{
+    struct span deployed;
+    return service && !getenv(ROLLOUT_VARIABLE) &&
+           span_cut_start(span_text(getenv("SERF_QUERY_NAME")), DEPLOY_QUERY_PREFIX, &deployed) &&
+           service_name_equal(deployed, span_text(service));
+}
+
 static int run_command(const struct maint_options *options, struct rpc_client **client)
 {
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (is_deploy_without_rollout(options->service)) {
+        buffer_printf(&error, DEPLOY_WITHOUT_ROLLOUT_FORMAT, options->service);
+        return client_error(&options->client, "Error", &error);
+    }
     const struct drained_run run = {
         .options = &options->client,
         .service = options->service,

@@ -98,10 +98,7 @@ bool deploy_handle(const struct setup_options *options, struct buffer *error)
 {
     char payload[PAYLOAD_SIZE_MAX];
     if (!getenv(ROLLOUT_VARIABLE))
-        return buffer_refuse(error,
-                             "this query is not part of a rollout, and would drain every instance "
-                             "at once; use \"serf deploy %s VERSION\"",
-                             options->name);
+        return buffer_refuse(error, DEPLOY_WITHOUT_ROLLOUT_FORMAT, options->name);
     struct span version =
         span_trim_end(span_make(payload, fread(payload, 1, sizeof payload, stdin)), "\r\n");
     /* Root checks this too, but only after systemd has given it the variables in the options file. */

@@ -9,6 +9,11 @@
 
 #include "client_options.h"
 
+/* Why a deploy handler refuses an ordinary query. It takes the service's name. */
+#define DEPLOY_WITHOUT_ROLLOUT_FORMAT                                                              \
+    "this query is not part of a rollout, and would drain every instance at once; use \"serf "     \
+    "deploy %s VERSION\""
+
 struct drained_run {
     const struct client_options *options;
     const char *service; /* NULL for the whole machine */
