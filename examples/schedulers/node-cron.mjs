@@ -1,7 +1,8 @@
 // node-cron 4 in one process of the cluster: node node-cron.mjs
 //
 // Each task has a job of its own, which moves once that task has finished, so a long task delays no other.
-import { once } from "node:events";
+// node-cron only says when a run is due. The job calls the task itself, because destroy() would not wait for it.
+import { EventEmitter, once } from "node:events";
 import { connect } from "cserf";
 import cron from "node-cron";
 // @ts-ignore: This is your own code.
@@ -10,16 +11,20 @@ import { sendReminders, sendReport } from "./shop.mjs";
 /** @param {string} expression @param {() => unknown} task @returns {import("cserf").Run} */
 function scheduled(expression, task) {
   return async (signal) => {
-    /** @type {unknown} */
-    let running;
-    const run = () => {
-      if (!signal.aborted) running = task(); // node-cron can call this once more after destroy()
-      return running;
-    };
-    const schedule = cron.schedule(expression, run, { noOverlap: true });
-    if (!signal.aborted) await once(signal, "abort");
-    await schedule.destroy();
-    await Promise.allSettled([running]); // destroy() does not wait for it
+    const clock = new EventEmitter();
+    const schedule = cron.schedule(expression, () => clock.emit("due"));
+    try {
+      for (;;) {
+        await once(clock, "due", { signal }); // throws once the job is told to stop
+        try {
+          await task(); // A run that falls due meanwhile is skipped.
+        } catch (error) {
+          console.error(error);
+        }
+      }
+    } finally {
+      await schedule.destroy();
+    }
   };
 }
 

@@ -8,23 +8,19 @@ from hashlib import sha256
 
 import pytest
 
-from agents import OURS, REPOSITORY, TIMEOUT_S, wait_until
+from agents import OURS, TIMEOUT_S, wait_until
 from deployment import GUNICORN, UVICORN, replaced
 from node_packages import link_node_packages
+from scheduler_examples import EVERY_SECOND, example
 from servers import require_modules
 from task_ledger import TaskLedger, replica_of
 
 pytestmark = pytest.mark.unsanitized
 
 HOLD_S = 7  # longer than the five seconds that a job gets after a failure
-EVERY_SECOND = 'second="*"'
 WSGI_APPLICATION = "app = lambda environment, start_response: []\n"
 PROGRAM = (sys.executable, "-c", "import signal, sys; signal.signal(signal.SIGTERM, lambda *_: sys.exit()); "
                                  "import app; signal.pause()")
-
-
-def example(name):
-    return (REPOSITORY / "examples/schedulers" / name).read_text("utf-8")
 
 
 @pytest.fixture

@@ -243,6 +243,121 @@ def test_a_python_task_that_its_job_waits_for_does_not_wait_an_hour_in_close_but
     assert output == ["finished", "closed"] and "Job 'slow' has not stopped" not in log, log
 
 
+def test_a_python_task_does_not_wait_an_hour_in_close_however_its_job_waits_for_it():
+    output, log = run_script("python", None, """
+        import asyncio, queue, threading, time, cserf
+
+        cluster, jobs, closed = cserf.connect(standalone=True), {}, queue.Queue()
+        registered, busy = threading.Event(), threading.Lock()
+        loop = asyncio.new_event_loop()
+        threading.Thread(target=loop.run_forever, daemon=True).start()
+
+        def withdraw(name):
+            registered.wait()
+            jobs[name].close()
+            closed.put(name)
+
+        def on_an_event(stopping):
+            done = threading.Event()
+            task = lambda: (withdraw("event"), done.set())
+            threading.Thread(target=lambda: threading.Timer(0, task).start()).start()
+            done.wait()
+
+        def locked_task():
+            with busy:
+                withdraw("lock")
+
+        async def coroutine():
+            await asyncio.to_thread(registered.wait)
+            await jobs["coroutine"].aclose()
+            closed.put("coroutine")
+
+        def on_a_coroutine(stopping):
+            task = threading.Thread(target=lambda: asyncio.run_coroutine_threadsafe(coroutine(), loop).result())
+            task.start()
+            task.join()
+
+        jobs["event"] = cluster.job("event", on_an_event)
+        jobs["lock"] = cluster.job("lock", start=lambda: threading.Thread(target=locked_task).start(), stop=busy.acquire)
+        jobs["coroutine"] = cluster.job("coroutine", on_a_coroutine)
+        registered.set()
+        print(*sorted(closed.get() for _ in jobs))
+    """)
+    assert output == ["coroutine event lock"], log
+
+
+def test_two_python_jobs_that_close_their_cluster_do_not_wait_an_hour_for_each_other():
+    output, log = run_script("python", None, """
+        import threading, cserf
+
+        cluster, began, closed = cserf.connect(standalone=True), threading.Barrier(2), threading.Semaphore(0)
+
+        def work(stopping):
+            began.wait()
+            cluster.close()
+            closed.release()
+
+        cluster.job("first", work)
+        cluster.job("second", work)
+        closed.acquire()
+        closed.acquire()
+        print("closed")
+    """)
+    assert output == ["closed"], log
+
+
+@pytest.mark.parametrize("interrupted", ['logging.warning("%s", Interrupting())', 'pages.get("home", str)'])
+def test_a_python_signal_handler_that_holds_up_a_job_does_not_wait_an_hour_for_it(interrupted):
+    output, log = run_script("python", None, f"""
+        import collections, logging, os, signal, threading, cserf
+
+        class Interrupting(collections.UserDict):
+            def __str__(self):
+                signal.raise_signal(signal.SIGTERM)
+
+            def __setitem__(self, key, value):
+                str(self)
+
+        def work(stopping):
+            began.set()
+            stopping.wait()
+            logging.warning("stopping")
+            pages.invalidate("home")
+
+        cluster, began = cserf.connect(standalone=True), threading.Event()
+        pages, job = cluster.cache("pages", Interrupting()), cluster.job("report", work)
+        signal.signal(signal.SIGTERM, lambda *_: (job.close(), print("closed", flush=True), os._exit(0)))
+        began.wait()
+        {interrupted}
+    """)
+    assert output == ["closed"], log
+
+
+def test_a_thread_of_the_loops_pool_waits_in_close_even_if_the_job_has_started_it():
+    output, log = run_script("python", None, """
+        import asyncio, concurrent.futures, logging, threading, cserf
+
+        cluster, waiting = cserf.connect(standalone=True), threading.Event()
+        logging.getLogger("cserf").addFilter(lambda record: "Waiting for job" in record.msg and waiting.set())
+
+        async def main():
+            loop, began = asyncio.get_running_loop(), asyncio.Event()
+            loop.set_default_executor(concurrent.futures.ThreadPoolExecutor(1))
+
+            async def start():
+                await asyncio.to_thread(int)
+                began.set()
+
+            job = cluster.job("report", start=start, stop=lambda: (waiting.wait(), print("finished")))
+            await began.wait()
+            await loop.run_in_executor(None, job.close)
+            print("closed")
+
+        asyncio.run(main())
+    """)
+    assert output == ["finished", "closed"], log
+
+
 def test_a_python_job_that_closes_its_cluster_leaves_the_other_jobs_their_time():
     assert run_script("python", None, """
         import asyncio, threading, time, cserf
@@ -314,6 +429,36 @@ def test_a_node_task_that_its_job_waits_for_does_not_wait_an_hour_in_close(close
         });
     """.replace("CLOSED", closed))
     assert output == ["closed"], log
+
+
+def test_from_node_24_on_a_task_with_a_second_listener_does_not_wait_an_hour_in_close_but_a_signal_handler_does():
+    """Older releases have the same AsyncLocalStorage, and only pay more for it."""
+    output, log = run_script("node", None, """
+        Object.defineProperty(process.versions, "node", { value: "24.0.0" });
+        const { once } = require("node:events");
+        const { setTimeout: sleep } = require("node:timers/promises");
+        require("cserf").connect({ standalone: true }).then((cluster) => {
+          let running;
+          const task = async () => {
+            await sleep(1);
+            await scheduler.close();
+            console.log("the task has closed");
+          };
+          process.once("SIGTERM", () => cluster.close().then(() => console.log("the handler has closed")));
+          const scheduler = cluster.job("scheduler", {
+            start: () => void setTimeout(() => (running = task()).catch(console.error)),
+            stop: () => running,
+          });
+          cluster.job("slow", async (signal) => {
+            process.kill(process.pid, "SIGTERM");
+            await once(signal, "abort");
+            while (scheduler.running) await sleep(10);
+            await sleep(1000);
+            console.log("finished");
+          });
+        });
+    """)
+    assert output == ["the task has closed", "finished", "the handler has closed"], log
 
 
 def test_importing_the_client_does_not_make_exit_handlers_run_before_the_children_have_ended():

@@ -10,9 +10,9 @@ import logging
 import os
 import sys
 import threading
-import traceback
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future, InvalidStateError, wait
+from contextvars import Context
 from typing import Any
 
 from ._executors import record_executor_calls, record_wrapped_calls
@@ -54,7 +54,7 @@ threads_deferred = threading.Event()
 
 def spawn(name: str, target: Callable[..., None], *args: object) -> threading.Thread:
     thread = threading.Thread(name=f"cserf {name}", target=target, args=args, daemon=True)
-    thread.start()
+    Context().run(thread.start)  # It is no part of a job that happens to start it.
     return thread
 
 
@@ -90,18 +90,6 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
 
 def on_client_thread() -> bool:
     return threading.current_thread().name.startswith("cserf ")
-
-
-def is_waiting_for_caller(thread: threading.Thread) -> bool:
-    """Whether a thread is joining the calling thread, or wants the result of the executor's task that has made this call."""
-    innermost = sys._current_frames().get(thread.ident or 0)
-    if not innermost:  # It has ended, or is a green thread.
-        return False
-    tasks = [frame.f_locals.get("self") for frame, _ in traceback.walk_stack(sys._getframe())
-             if frame.f_globals.get("__name__") == "concurrent.futures.thread"]
-    own = [threading.current_thread(), *(getattr(task, "future", None) for task in tasks)]
-    waits = threading.Thread.join.__code__, Future.result.__code__
-    return any(frame.f_code in waits and frame.f_locals["self"] in own for frame, _ in traceback.walk_stack(innermost))
 
 
 class StopSignal(threading.Event):
