@@ -111,6 +111,9 @@ void agent_watch_addresses(struct agent *agent);
  * that its very first announcement has their tags. */
 bool agent_load_services(struct agent *agent, struct buffer *error);
 
+/* Judges the releases of the local instances if the member list has changed. */
+void agent_check_releases(struct agent *agent);
+
 /* Creates the checks of a configuration. `context` is the agent. Returns NULL with the reason in
  * `error`. */
 struct checks *agent_new_checks(void *context, const struct agent_config *settings,

@@ -57,6 +57,17 @@ static bool has_usable_list(void *context)
            MEMBER_LIST_USABLE;
 }
 
+/* The push/pull that gives a restarted agent its first verdicts also queues its refutation. That goes
+ * out with the very next ack or round of gossip, and without the verdicts, it would call the services
+ * failing. So they cannot wait for a timer. */
+void agent_check_releases(struct agent *agent)
+{
+    if (checks_await_release(agent->checks) && node_has_others(agent->node) &&
+        has_usable_list(agent))
+        checks_notice_join(agent->checks);
+    local_turns_check_members(&agent->turns);
+}
+
 static void publish_maintenance(void *tags, node_done *done, void *done_context)
 {
     agent_tags_publish(tags, done, done_context);

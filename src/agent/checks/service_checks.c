@@ -71,6 +71,7 @@ struct checks {
     struct loop_timer change_timer;
     uint64_t change_due;    /* of that timer, or TIMER_NEVER */
     uint64_t limiter_clock; /* advances by one interval per change, and never lags behind now */
+    bool awaits_release;    /* a release check has found the state unknown */
 };
 
 static bool belongs_to(const struct check_status *status, const char *service)
@@ -390,6 +391,7 @@ static void run_release_check(struct check *check)
     enum release_state state = config->release_state(config->context, service);
     BUFFER(reason, TEXT_SIZE_MAX);
     if (state == RELEASE_UNKNOWN) {
+        check->checks->awaits_release = true;
         loop_timer_set(&check->timer, loop_now() + UNKNOWN_RETRY_NS);
         return;
     }
@@ -408,6 +410,24 @@ void checks_notice_release(struct checks *checks, struct span service, enum rele
             service_name_equal(span_text(status->service), service) &&
             (!status->has_result || status->passing != (state == RELEASE_CURRENT)))
             run_now(checks->items[i]);
+    }
+}
+
+bool checks_await_release(const struct checks *checks)
+{
+    return checks->awaits_release;
+}
+
+void checks_notice_join(struct checks *checks)
+{
+    checks->awaits_release = false;
+    for (size_t i = 0; i < checks->catalog.check_count; i++)
+        if (checks->items[i]->spec->role == CHECK_CURRENT_RELEASE &&
+            !checks->statuses[i].has_result)
+            run_release_check(checks->items[i]);
+    if (checks->change_due <= loop_now()) {
+        loop_timer_cancel(&checks->change_timer);
+        on_change_due(checks);
     }
 }
 

@@ -63,6 +63,11 @@ void checks_restart(struct checks *checks, struct span service);
  * Does nothing unless the service has that check. */
 void checks_notice_release(struct checks *checks, struct span service, enum release_state state);
 
+/* Returns whether a check has found `release_state` unknown. It asks again from time to time. */
+bool checks_await_release(const struct checks *checks);
+/* Makes those checks ask now, and calls `changed` for their results before it returns. */
+void checks_notice_join(struct checks *checks);
+
 const struct service_catalog *checks_catalog(const struct checks *checks);
 
 /* Returns the status of each check, in the order of the catalog. */
