@@ -28,8 +28,8 @@
  *   later. If the sender stops before its own handlers have run, it reports the event as missed.
  * - Two events with the same name, payload and Lamport time look alike once they have left the window.
  *   A member that has run only one of them by then reports no gap.
- * - Of events that share a Lamport time, a missing one leaves no gap. It goes unreported if the clock
- *   advances by a whole window before the next push/pull, and the member then restarts.
+ * - Of events that share a Lamport time, a missing one leaves no gap. It goes unreported if more events
+ *   leave the window before the next push/pull than evicted_events.h keeps ids for.
  * - A crash within five seconds of finding a gap can lose its report.
  *
  * Calls in this directory go downward:
