@@ -5,6 +5,9 @@
  * (CRON_TAG_PREFIX), and the others fail if the owner's tag is missing or outdated. They never run the
  * command in its place, because they cannot tell an owner that will never call from one that is late.
  *
+ * Maintenance counts only through -service. A caller of 0.15.0 ignores it otherwise, and the tag cannot
+ * show that there is no such caller, because it survives a rollback in the tags file.
+ *
  * A member adds such a tag only while that leaves half of the user's tags free. An owner that has no
  * space for it is trusted. */
 #ifndef CLI_JOB_OWNER_H
