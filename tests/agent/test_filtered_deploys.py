@@ -115,6 +115,13 @@ def test_canaries_stay_canaries_while_one_instance_has_not_had_their_deploy(flee
     assert e.releases() == ["v0", "v1"]
 
 
+def test_a_part_counts_only_once_if_its_version_is_deployed_again(fleet):
+    start(fleet, a="eu", b="us")
+    for _ in range(2):
+        assert COMPLETE not in fleet.deploy("latest", "-node=a").stderr
+        assert COMPLETE in fleet.deploy("latest", "-node=b").stderr
+
+
 def test_a_canary_stays_one_while_its_peers_are_away(fleet):
     _, b, c = start(fleet, a="eu", b="us", c="us")
     b.shut_down()

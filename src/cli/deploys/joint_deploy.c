@@ -97,6 +97,13 @@ static bool survey_others(struct survey *others, const struct rolling_query *rol
     return false;
 }
 
+/* The later parts of a joint deploy have stamps after its mark. Counting them again would let a canary
+ * of the same version, such as "latest", outdate the earliest part. */
+static bool is_spent(const struct installed_release *release, uint64_t since)
+{
+    return release->mark.stamp <= since && strcmp(release->mark.version, release->version) == 0;
+}
+
 /* Returns whether an instance with this release belongs to the joint deploy, and if so, adds it. */
 static bool add_part(struct joint_deploy *joint, struct span version, uint64_t since,
                      const char *installed, uint64_t stamp)
@@ -120,6 +127,7 @@ bool joint_deploy_find(struct joint_deploy *joint, struct survey *others,
     for (size_t i = 0; i < others->count; i++) {
         struct surveyed_instance *other = &others->instances[i];
         other->is_due =
+            !is_spent(&other->release, since) &&
             add_part(joint, version, since, other->release.version, other->release.stamp);
         if (!other->is_due && !is_in_maintenance(other))
             return false;

@@ -737,6 +737,12 @@ TEST(a_catch_up_does_not_reinstall_a_version_whose_replacement_never_started)
     assert_true(run_scenario(1799088469827442, NULL, tested));
 }
 
+TEST(a_late_part_of_a_complete_deploy_does_not_outdate_its_first_one)
+{
+    size_t tested[PROMISES] = {0};
+    assert_true(run_scenario(1799200000015957, NULL, tested));
+}
+
 /* These scenarios break a promise as the checker reads it, for a reason that deploy_limits.c gives. */
 TEST(known_limits_still_apply)
 {
