@@ -99,7 +99,7 @@ def test_a_restricted_deploy_warns_when_it_replaces_the_last_mark(fleet, selecti
     warning = "no healthy instance of web is marked with the last complete version (v1)"
     assert warning not in fleet.deploy("v1").stderr
     wait_until(lambda: fleet.lb.cli("members").count(":complete") == 2, "the marks have arrived")
-    assert warning not in fleet.deploy("v2", "-node=a").stderr
+    assert warning not in fleet.deploy("canary", "-node=a").stderr
     b.set("fail")
     assert warning not in fleet.deploy("v2", selection, status=1).stderr
     b.clear("fail")
