@@ -30,8 +30,9 @@ struct agent_view {
 
     const char *job_tag; /* set by the caller, or NULL. Borrowed. */
 
-    bool is_shutting_down, is_cut_off; /* see JOBS_HALTED_KEY */
-    uint64_t runner_stopped_by;        /* of that job, or 0; see MISSING_RUNNERS_SECTION */
+    bool is_shutting_down;      /* see JOBS_HALTED_KEY */
+    const char *cut_off;        /* static: why the agent has no contact with its cluster, or NULL */
+    uint64_t runner_stopped_by; /* of that job, or 0; see MISSING_RUNNERS_SECTION */
 
     enum member_list_state reported; /* by the agent */
     uint64_t fingerprint;            /* of the agent's member counters */

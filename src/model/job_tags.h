@@ -26,16 +26,18 @@
 #define CRON_TAG_PREFIX  "serf:cron:"
 
 /* While an agent runs no jobs, the "agent" section of its stats has this key, with the reason. */
-#define JOBS_HALTED_KEY      "jobs_halted"
-#define JOBS_HALTED_SHUTDOWN "shutdown"
-#define JOBS_HALTED_CUT_OFF  "cut-off"
+#define JOBS_HALTED_KEY       "jobs_halted"
+#define JOBS_HALTED_SHUTDOWN  "shutdown"
+#define JOBS_HALTED_CUT_OFF   "cut-off"
+#define JOBS_HALTED_WRONG_KEY "wrong-key"
 
 /* While a runner that has vanished may still be stopping, the agent's stats have this section. It maps
  * the job's tag to the remaining duration, which a `serf run` that has just started cannot know. */
 #define MISSING_RUNNERS_SECTION "missing_runners"
 #define MISSING_RUNNERS_ANY_JOB "*" /* the key for those that the agent could not record by job */
 
-#define CUT_OFF_TEXT "this node is cut off from the other nodes and from the Kubernetes API server"
+#define CUT_OFF_TEXT   "this node is cut off from the other nodes and from the Kubernetes API server"
+#define WRONG_KEY_TEXT "other members of this cluster use another encryption key"
 
 enum {
     STOP_TIMEOUT_MAX_S = 3600,

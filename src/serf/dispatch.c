@@ -192,6 +192,8 @@ static void member_departed(struct serf *serf, uint32_t member, struct atom *ide
         retry_join_member_departed(serf);
         event_server_release(serf, member_name(&serf->core.table, member));
         members_handle_leave(serf, member, identity);
+        serf->key_conflict.has_lost_member |=
+            member_at(&serf->core.table, member)->status == STATUS_FAILED;
     }
     clock_wait_members_changed(serf);
     leave_peer_gone(serf);

@@ -18,6 +18,7 @@ foreach name : [
     'test_gossip_pace',
     'test_identical_events',
     'test_join_policy',
+    'test_key_conflicts',
     'test_key_distribution',
     'test_large_events',
     'test_large_tags',

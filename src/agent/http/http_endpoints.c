@@ -61,9 +61,14 @@ static void respond_buffer(struct http_exchange *exchange, const char *type,
 static void get_live(struct http_endpoints *endpoints, struct http_exchange *exchange,
                      struct span query)
 {
-    (void)endpoints;
+    struct local_health health;
     (void)query;
-    respond_text(exchange, 200, "live");
+    endpoints->config.local_health(endpoints->config.context, &health);
+    if (health.is_locked_out)
+        respond_text(exchange, 503,
+                     "this member has missed a key rotation; restart it with the new key");
+    else
+        respond_text(exchange, 200, "live");
 }
 
 /* A state file that could not be saved is mentioned but does not make the agent unready: it works

@@ -10,6 +10,7 @@ static const struct {
     [JOB_REASON_OTHER_CLIENT] = {"other-client", "another client of this agent has the job"},
     [JOB_REASON_HANDOVER] = {"handover", "waiting until any previous runner has stopped"},
     [JOB_REASON_NOT_JOINED] = {"not-joined", "the agent has not joined its cluster yet"},
+    [JOB_REASON_WRONG_KEY] = {"not-joined", WRONG_KEY_TEXT},
     [JOB_REASON_AGENT_STARTING] = {"agent-starting",
                                    "the agent has just started, and waits for stop_timeout in case "
                                    "a runner from before a restart is still stopping"},

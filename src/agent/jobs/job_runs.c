@@ -34,7 +34,8 @@ static uint64_t time_to_stop(const struct local_job *job, uint64_t now)
 {
     const struct local_jobs *jobs = job->jobs;
     bool is_claim_in_view = jobs->state != MEMBER_LIST_NOT_JOINED && !jobs->cut_off.is_cut_off &&
-                            job->tag_result == JOB_TAG_SET && !job_tag_is_left_out(job);
+                            !jobs->has_wrong_key && job->tag_result == JOB_TAG_SET &&
+                            !job_tag_is_left_out(job);
     bool is_planned = is_claim_in_view && job_lease_permits(&job->lease, now) &&
                       !job->is_service_down && !job->run.has_failed && now >= job->orphan_until &&
                       !election_is_superseded(&job->election);

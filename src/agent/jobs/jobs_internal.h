@@ -119,7 +119,9 @@ struct local_jobs {
     bool is_drained; /* the local member is in maintenance */
 
     struct cut_off cut_off;
-    uint64_t round_at; /* its next round; UINT64_MAX until the cluster has a job */
+    uint64_t round_at;    /* its next round; UINT64_MAX until the cluster has a job */
+    bool has_seen_runner; /* of any job, in this member's cluster */
+    bool has_wrong_key;   /* as of the last step */
     enum job_reason quarantine_reason;
 
     uint64_t stepped_at;   /* 0 if there was no job after the last step */
@@ -140,6 +142,15 @@ void job_candidate_dismiss(struct job_candidate *candidate, enum job_notice_kind
 /* Logs a line that begins with the job's name. */
 void local_job_log(const struct local_job *job, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* --- job_key_conflict.c --- */
+
+/* Call for every member that has changed. */
+void job_key_conflict_note_member(struct local_jobs *jobs, const struct member_view *member);
+/* Returns whether this member must leave all jobs to members that have another key. */
+bool jobs_have_wrong_key(const struct local_jobs *jobs);
+/* Updates `has_wrong_key`. */
+void job_key_conflict_step(struct local_jobs *jobs, uint64_t now);
 
 /* --- job_members.c --- */
 

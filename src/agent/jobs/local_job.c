@@ -49,7 +49,8 @@ bool job_is_standing(const struct local_job *job, uint64_t now)
 
 bool job_is_cut_off(const struct local_job *job, uint64_t now)
 {
-    return job->jobs->cut_off.is_cut_off || job_lease_is_cut_off(&job->lease, now);
+    return job->jobs->cut_off.is_cut_off || job->jobs->has_wrong_key ||
+           job_lease_is_cut_off(&job->lease, now);
 }
 
 static bool has_rivals(const struct local_job *job)
@@ -284,6 +285,8 @@ static enum job_reason find_reason(const struct local_job *job, uint64_t now)
         return JOB_REASON_SHUTDOWN;
     if (jobs->cut_off.is_cut_off)
         return JOB_REASON_CUT_OFF;
+    if (jobs->has_wrong_key)
+        return JOB_REASON_WRONG_KEY;
     if (jobs->state == MEMBER_LIST_NOT_JOINED)
         return JOB_REASON_NOT_JOINED;
     if (job->tag_result == JOB_TAG_TAKEN)

@@ -272,6 +272,7 @@ void local_jobs_follow_members(struct local_jobs *jobs, uint64_t now)
         bool is_local = member.status != STATUS_NONE && span_equal(member.name, self.name);
         lost_claims_update(&jobs->lost_claims, slot, &member, is_local, now);
         job_witness_note_member(jobs, &member, now);
+        job_key_conflict_note_member(jobs, &member);
         jobs->is_stale = true;
     }
     if (jobs->joined_at == 0 || jobs->count > 0)
@@ -321,6 +322,7 @@ void local_jobs_step(struct local_jobs *jobs, uint64_t now)
     jobs->stepped_at = now;
     jobs->wants_step = jobs->has_changed_tags = false;
     job_witness_step(jobs, now);
+    job_key_conflict_step(jobs, now);
     for (size_t i = 0; i < jobs->count; i++)
         prepare_job(jobs->jobs[i], now);
     if (jobs->is_stale)
@@ -345,6 +347,8 @@ const char *local_jobs_halted(const struct local_jobs *jobs)
 {
     if (jobs->cut_off.is_cut_off)
         return JOBS_HALTED_CUT_OFF;
+    if (jobs_have_wrong_key(jobs))
+        return JOBS_HALTED_WRONG_KEY;
     return jobs->is_shutting_down ? JOBS_HALTED_SHUTDOWN : NULL;
 }
 

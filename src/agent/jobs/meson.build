@@ -1,4 +1,5 @@
 jobs_sources = files(
+  'job_key_conflict.c',
   'job_members.c',
   'job_phases.c',
   'job_reasons.c',

@@ -108,8 +108,8 @@ static char *find_owner(const struct watch_options *job, const struct member_sel
     char *owner = NULL;
     if (view->state == MEMBER_LIST_NOT_JOINED)
         buffer_append_text(error, "the agent has not joined its cluster yet");
-    else if (view->is_cut_off)
-        buffer_append_text(error, CUT_OFF_TEXT);
+    else if (view->cut_off)
+        buffer_append_text(error, view->cut_off);
     else if (alive < (uint64_t)job->alive)
         buffer_printf(error, "-alive requires %" PRId64 " members, but the agent sees %zu",
                       job->alive, alive);

@@ -110,7 +110,7 @@ static bool is_finishing(const struct watch *watch)
  * that shuts down waits only for a job without -stop-timeout. */
 static bool abstains(const struct watch *watch)
 {
-    return watch->view.is_cut_off || job_lease_is_cut_off(&watch->lease, loop_now()) ||
+    return watch->view.cut_off || job_lease_is_cut_off(&watch->lease, loop_now()) ||
            (watch->view.is_shutting_down && watch->duty->lets_job_finish);
 }
 
@@ -398,7 +398,7 @@ static void warn_if_no_majority(struct watch *watch)
 static bool is_stop_planned(const struct watch *watch)
 {
     const struct rpc_member *self = own_member(watch);
-    if (!self || watch->view.state == MEMBER_LIST_NOT_JOINED || watch->view.is_cut_off ||
+    if (!self || watch->view.state == MEMBER_LIST_NOT_JOINED || watch->view.cut_off ||
         getppid() != watch->parent || queued_output_error() != 0 ||
         election_is_superseded(watch->election) || !job_lease_permits(&watch->lease, loop_now()))
         return false;
@@ -470,13 +470,13 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
         watch->view.stale = true;
         watch->refetch_at = loop_now() + REFETCH_NS;
     }
-    bool was_cut_off = watch->view.is_cut_off;
+    bool was_cut_off = watch->view.cut_off != NULL;
     if (!agent_view_refresh(&watch->view, watch->client, within_lease(watch, AGENT_SILENCE_NS),
                             error) ||
         !announce_watcher(watch, error))
         return false;
     agent_outage_end(&watch->outage);
-    if (was_cut_off && !watch->view.is_cut_off)
+    if (was_cut_off && !watch->view.cut_off)
         election_quarantine(watch->election, loop_now());
     bool has_tag = watch->published.role != JOB_ROLE_NONE;
     if (has_job && !has_tag && !watch->refused)

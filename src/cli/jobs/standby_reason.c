@@ -72,8 +72,8 @@ void standby_reason(struct buffer *out, const struct election *election,
         buffer_append_text(next_condition(out), "its agent is leaving the cluster");
         return;
     }
-    if (view->is_cut_off)
-        buffer_append_text(next_condition(out), CUT_OFF_TEXT);
+    if (view->cut_off)
+        buffer_append_text(next_condition(out), view->cut_off);
     explain_tags(out, selection, self);
     explain_service(out, selection->service, self);
     explain_quorum(out, election->quorum, view);

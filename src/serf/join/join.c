@@ -424,6 +424,7 @@ void join_push_pull_done(struct serf *serf, const struct effect *effect)
         if (effect->join.refused && !effect->join.silent) {
             join->rejected = true;
             contact->rejected_at = serf->core.now;
+            contact->key_differs = effect->join.key_differs;
         }
     }
     start_contacts(serf, join);

@@ -55,6 +55,7 @@ struct contact {
     char *error; /* owned; why it failed */
     enum error_code code;
     uint64_t rejected_at; /* when the peer rejected the push/pull (see struct join), or 0 */
+    bool key_differs;     /* that was because of the key */
 };
 
 /* Called when a join has ended, just before it is freed. It may start other joins. */

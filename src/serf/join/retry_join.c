@@ -42,6 +42,9 @@ static const uint64_t vacant_delay_min = 1 * NANOSECONDS_PER_S;
 /* The longest delay while a seed node has only just begun to refuse this member. */
 static const uint64_t unconfirmed_delay_max = 20 * NANOSECONDS_PER_S;
 
+/* The longest delay while jobs are waiting for a key conflict to end. */
+static const uint64_t conflict_delay_max = 3 * NANOSECONDS_PER_S;
+
 /* The retry interval of a member that has no seeds, and only watches the addresses it joined. */
 static const uint64_t joined_interval = 30 * NANOSECONDS_PER_S;
 
@@ -94,6 +97,7 @@ static void stop(struct serf *serf)
     timer_cancel(&serf->core.timers, &serf->retry_join.timer);
     free_addresses(&serf->retry_join.seeds);
     serf->retry_join.refusing.count = 0;
+    serf->key_conflict.kind = KEY_CONFLICT_NONE;
     serf->retry_join.phase = RETRY_JOIN_OFF;
 }
 
@@ -252,6 +256,8 @@ static uint64_t watch_delay(struct serf *serf, bool vacant)
 static uint64_t next_check_delay(struct serf *serf)
 {
     const struct retry_join_state *state = &serf->retry_join;
+    if (serf->key_conflict.kind != KEY_CONFLICT_NONE)
+        return half_jittered(serf, conflict_delay_max);
     uint64_t delay = watch_delay(serf, state->vacant) << state->refusals;
     if (state->refusing.count == 0)
         return delay;
@@ -524,8 +530,10 @@ static void join_done(struct serf *serf, const struct join *join)
     struct retry_join_state *state = &serf->retry_join;
     if (state->in_flight > 0)
         state->in_flight--;
-    if (state->watch && state->phase != RETRY_JOIN_OFF && join->purpose != JOIN_LOOKUP)
+    if (state->watch && state->phase != RETRY_JOIN_OFF && join->purpose != JOIN_LOOKUP) {
         seed_refusals_join_ended(serf, join);
+        key_conflict_join_ended(serf, join);
+    }
     /* A join that hung may end after the phase has changed. Its result is then ignored. */
     if (join->purpose == JOIN_LOOKUP)
         seed_members_lookup_done(serf, join);

@@ -13,7 +13,7 @@ static bool is_confirmed(const struct seed_refusal *entry)
     return entry->last - entry->first >= confirmation_time;
 }
 
-static bool has_met(const struct serf *serf, const struct endpoint *address)
+bool seed_refusals_has_met(const struct serf *serf, const struct endpoint *address)
 {
     const struct member_table *table = &serf->core.table;
     for (uint32_t member = 0; member < table->slot_count; member++)
@@ -31,13 +31,25 @@ static bool may_still_refuse(const struct join *join, const struct endpoint *add
     return false;
 }
 
-static void note_refusal(struct serf *serf, const struct endpoint *address, uint64_t time)
+/* An agent closes a stream with another label before it reads any more, so a complaint about the key
+ * shows that it has accepted ours. */
+static bool has_only_other_key(const struct serf *serf, const struct contact *contact)
 {
+    const struct swim_config *config = &serf->config.swim;
+    return contact->key_differs && config->label.size > 0 && config->label_mode != LABEL_ACCEPT;
+}
+
+static void note_refusal(struct serf *serf, const struct contact *contact)
+{
+    const struct endpoint *address = &contact->endpoint;
+    uint64_t time = contact->rejected_at;
+    bool has_other_key = has_only_other_key(serf, contact);
     struct seed_refusals *refusals = &serf->retry_join.refusing;
     for (uint32_t i = 0; i < refusals->count; i++) {
         struct seed_refusal *entry = &refusals->entries[i];
         if (endpoint_equal(&entry->address, address)) {
             entry->last = time > entry->last ? time : entry->last; /* joins overlap */
+            entry->has_other_key = has_other_key;
             return;
         }
     }
@@ -45,8 +57,9 @@ static void note_refusal(struct serf *serf, const struct endpoint *address, uint
         serf_log(serf, LOG_LEVEL_DEBUG,
                  "serf: Not tracking the refusals of the seed address %s: %d are the limit",
                  ENDPOINT_TEXT(address), REFUSING_SEEDS_MAX);
-    else if (!has_met(serf, address))
-        refusals->entries[refusals->count++] = (struct seed_refusal){*address, time, time};
+    else if (has_other_key || !seed_refusals_has_met(serf, address))
+        refusals->entries[refusals->count++] =
+            (struct seed_refusal){*address, time, time, has_other_key};
 }
 
 void seed_refusals_join_ended(struct serf *serf, const struct join *join)
@@ -60,7 +73,7 @@ void seed_refusals_join_ended(struct serf *serf, const struct join *join)
     refusals->count = kept;
     for (uint32_t i = 0; i < join->contact_count; i++)
         if (join->contacts[i].rejected_at > 0)
-            note_refusal(serf, &join->contacts[i].endpoint, join->contacts[i].rejected_at);
+            note_refusal(serf, &join->contacts[i]);
 }
 
 bool seed_refusals_any_unconfirmed(const struct seed_refusals *refusals)
@@ -77,7 +90,7 @@ bool serf_next_refusing_seed(const struct serf *serf, uint32_t *position, struct
     const struct seed_refusals *refusals = &serf->retry_join.refusing;
     while (*position < refusals->count) {
         const struct seed_refusal *entry = &refusals->entries[(*position)++];
-        if (is_confirmed(entry) && !has_met(serf, &entry->address)) {
+        if (is_confirmed(entry) && !seed_refusals_has_met(serf, &entry->address)) {
             *address = entry->address;
             *since = entry->first;
             return true;

@@ -20,6 +20,7 @@ enum { REFUSING_SEEDS_MAX = 16 }; /* further ones are tracked once there is capa
 struct seed_refusal {
     struct endpoint address;
     uint64_t first, last; /* the times of an unbroken series of refusals */
+    bool has_other_key;   /* it accepts our label; key_conflict.h needs even a known address then */
 };
 
 /* Zero-initialize before use. */
@@ -31,6 +32,9 @@ struct seed_refusals {
 /* Takes the result of a JOIN_ATTEMPT or JOIN_CHECK. An address is dropped when the seed nodes no
  * longer resolve to it, or when contacting it has any other result than a refusal. */
 void seed_refusals_join_ended(struct serf *serf, const struct join *join);
+
+/* Returns whether a member is, or has been, at this address. */
+bool seed_refusals_has_met(const struct serf *serf, const struct endpoint *address);
 
 /* Returns whether some address has not yet refused for long enough to be reported. */
 bool seed_refusals_any_unconfirmed(const struct seed_refusals *refusals);

@@ -28,6 +28,7 @@ static const char *apply_key(struct serf *serf, enum key_operation operation, st
     static const char *const actions[] = {"install key", "change primary key", "remove key"};
     struct keyring *keyring = serf->config.swim.keyring;
     enum keyring_status status;
+    serf->key_conflict.has_lost_member = false;
     if (operation == KEY_INSTALL)
         status = keyring_add(keyring, key);
     else if (operation == KEY_USE)

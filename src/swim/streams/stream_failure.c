@@ -137,6 +137,14 @@ static void note_rejected_peer(struct swim *swim, enum rejection_reason reason,
     rejection_note(swim->metrics.rejections[reason], from, NULL, swim->core->now)->confirmed = true;
 }
 
+static void note_other_key(struct swim *swim, struct swim_stream *stream,
+                           const struct endpoint *from)
+{
+    note_rejected_peer(swim, REJECTED_KEY, from);
+    if (stream->kind == STREAM_KIND_JOIN)
+        stream->push_pull.key_differs = true;
+}
+
 void stream_fail_remote_error(struct swim *swim, struct swim_stream *stream, struct span body)
 {
     assert(stream->kind != STREAM_KIND_INCOMING);
@@ -147,7 +155,7 @@ void stream_fail_remote_error(struct swim *swim, struct swim_stream *stream, str
     /* The protocol's error message has no code, so a key mismatch can be recognized only by the
      * peer's text. memberlist's messages for it all contain "encrypt" or "decrypt". */
     if (span_contains(text, "crypt"))
-        note_rejected_peer(swim, REJECTED_KEY, &stream->remote);
+        note_other_key(swim, stream, &stream->remote);
     buffer_reset(&swim->scratch);
     buffer_printf(&swim->scratch, "remote error: %.*s", SPAN_PRINT(text));
     stream_fail(swim, stream, buffer_text(&swim->scratch), true);
@@ -163,7 +171,7 @@ static void send_http_explanation(struct swim *swim, const struct swim_stream *s
                                                     .write = {stream->id, span_text(text)}});
 }
 
-static void note_rejection(struct swim *swim, const struct swim_stream *stream)
+static void note_rejection(struct swim *swim, struct swim_stream *stream)
 {
     const struct stream_problem *problem = &stream->reader.problem;
     if (!stream_could_be_gossip(buffer_span(&stream->reader.raw)))
@@ -177,7 +185,7 @@ static void note_rejection(struct swim *swim, const struct swim_stream *stream)
     } else if (problem->error == STREAM_DECRYPT_FAILED ||
                problem->error == STREAM_NOT_CONFIGURED_ENCRYPTED ||
                problem->error == STREAM_NOT_ENCRYPTED) {
-        note_rejected_peer(swim, REJECTED_KEY, &from);
+        note_other_key(swim, stream, &from);
     }
 }
 

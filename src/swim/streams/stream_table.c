@@ -174,6 +174,7 @@ void stream_report_join(struct swim *swim, const struct swim_stream *stream, con
                  .self = stream->push_pull.reached_self,
                  .refused = error && stream->stage != STREAM_STAGE_CONNECTING,
                  .silent = error && !timer_armed(&stream->timer) && stream->reader.raw.size == 0,
+                 .key_differs = stream->push_pull.key_differs,
                  .new_members = stream->push_pull.new_members,
                  .first_member = error ? MEMBER_NONE : stream_first_listed_member(swim, stream),
                  .error = span_text(error),

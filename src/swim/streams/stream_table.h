@@ -51,6 +51,7 @@ struct push_pull {
     uint64_t sent_hash;      /* of the state that we sent; only for joins */
     uint64_t own_reply_hash; /* of the reply to expect if the join has reached ourselves, or 0 */
     bool reached_self;
+    bool key_differs;
     uint32_t new_members; /* arrivals that the merge has found so far */
     /* If `was_alone`: a member that another push/pull has found since; port 0 if there is none. */
     struct endpoint other_group;

@@ -591,6 +591,13 @@ bool serf_awaits_failed_members(const struct serf *serf)
     return false;
 }
 
+enum key_conflict serf_key_conflict(const struct serf *serf, uint64_t *since)
+{
+    (void)serf;
+    *since = 0;
+    return KEY_CONFLICT_NONE;
+}
+
 void serf_mark_replaced(struct serf *serf, struct span name)
 {
     (void)serf, (void)name;

@@ -1,0 +1,88 @@
+/* The side of a split that must yield (see key_conflict.h). */
+#include "key_conflict.h"
+
+#include "serf_internal.h"
+
+/* One join is not enough, because it may end before it has tried the address that refuses. */
+enum { CLEAN_JOINS_MIN = 3 };
+
+/* A member that has had no seed nodes, or no DNS, for this long may be running jobs already. */
+static const uint64_t newcomer_age_max = 2 * NANOSECONDS_PER_MINUTE;
+
+static bool has_failed_member_at(const struct serf *serf, const struct endpoint *address)
+{
+    const struct member_table *table = &serf->core.table;
+    for (uint32_t member = 0; member < table->slot_count; member++)
+        if (member_at(table, member)->identity &&
+            member_at(table, member)->status == STATUS_FAILED &&
+            member_is_at(table, member, address))
+            return true;
+    return false;
+}
+
+static bool is_newcomer(const struct serf *serf)
+{
+    const struct key_conflict_state *state = &serf->key_conflict;
+    return state->kind == KEY_CONFLICT_NEWCOMER ||
+           (!state->is_established && serf->core.now - serf->started < newcomer_age_max);
+}
+
+static enum key_conflict find_conflict(const struct serf *serf)
+{
+    const struct seed_refusals *refusals = &serf->retry_join.refusing;
+    uint32_t refusing = 0, unmet = 0, failed = 0, others = core_other_live_count(&serf->core);
+    for (uint32_t i = 0; i < refusals->count; i++) {
+        const struct seed_refusal *entry = &refusals->entries[i];
+        if (!entry->has_other_key)
+            continue;
+        refusing++;
+        unmet += !seed_refusals_has_met(serf, &entry->address);
+        failed += has_failed_member_at(serf, &entry->address);
+    }
+    /* The lost members may have been replaced or reaped, so any address counts for a lone member. */
+    bool is_outnumbered =
+        others > 0 ? failed > others
+                   : refusing > 0 && serf_member_list_state(serf) == MEMBER_LIST_ISOLATED;
+    if (serf->key_conflict.has_lost_member && is_outnumbered)
+        return KEY_CONFLICT_LOCKED_OUT;
+    return unmet > 0 && is_newcomer(serf) ? KEY_CONFLICT_NEWCOMER : KEY_CONFLICT_NONE;
+}
+
+/* Returns whether a join that has left no evidence of a conflict speaks against one. A member that has
+ * installed the new key without using it can read its peers, so it lists them as alive now and then,
+ * and its checks skip them. */
+static bool is_clean(const struct key_conflict_state *state, const struct join *join)
+{
+    if (state->kind == KEY_CONFLICT_LOCKED_OUT && state->has_lost_member)
+        return join->peers > 0 || (join->purpose == JOIN_ATTEMPT && !join->rejected);
+    return state->kind != KEY_CONFLICT_NONE || join->reached > 0 || join->skipped > 0;
+}
+
+void key_conflict_join_ended(struct serf *serf, const struct join *join)
+{
+    struct key_conflict_state *state = &serf->key_conflict;
+    enum key_conflict found = find_conflict(serf);
+    if (found != KEY_CONFLICT_NONE) {
+        /* A member that has not joined runs no job anyway, so its time starts when it has. */
+        if (found != state->kind || serf_member_list_state(serf) == MEMBER_LIST_NOT_JOINED)
+            state->since = serf->core.now;
+        state->kind = found;
+        state->clean_joins = 0;
+    } else if (is_clean(state, join)) {
+        state->clean_joins++;
+    }
+    bool has_expired =
+        state->kind != KEY_CONFLICT_NONE && serf->core.now - state->since >= KEY_CONFLICT_EXPIRY_NS;
+    if (has_expired)
+        state->has_lost_member = false;
+    if (has_expired || state->clean_joins >= CLEAN_JOINS_MIN) {
+        state->kind = KEY_CONFLICT_NONE;
+        state->is_established = true;
+    }
+}
+
+enum key_conflict serf_key_conflict(const struct serf *serf, uint64_t *since)
+{
+    *since = serf->key_conflict.since;
+    return serf->key_conflict.kind;
+}
