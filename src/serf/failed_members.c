@@ -5,6 +5,7 @@
 #include "serf_internal.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 enum { FAILED_MEMBERS_MAX = 1000 }; /* in one state */
 
@@ -15,6 +16,7 @@ static const uint64_t learning_time = 10 * NANOSECONDS_PER_MINUTE;
 struct failed_member {
     struct span address, meta, name, versions;
     uint64_t age; /* seconds since it failed */
+    uint32_t vacancy;
     uint16_t port;
     bool is_replaced;
 };
@@ -29,9 +31,37 @@ static const struct msgpack_field fields[] = {
     FIELD(3, "Name", FIELD_STRING, name),
     FIELD(4, "Port", FIELD_U16, port),
     {MSGPACK_NAME("Replaced"), FIELD_BOOL, offsetof(struct failed_member, is_replaced), 6, true},
+    {MSGPACK_NAME("Vacancy"), FIELD_U32, offsetof(struct failed_member, vacancy), 7, true},
     FIELD(5, "Vsn", FIELD_BYTES, versions),
 };
 static const struct msgpack_structure structure = {fields, sizeof fields / sizeof fields[0]};
+
+void failed_members_note_failure(struct serf *serf, uint32_t member)
+{
+    free(number_map_remove(&serf->failed_members.vacancies, member));
+}
+
+uint32_t failed_members_vacancy(const struct serf *serf, uint32_t member)
+{
+    if (member_at(&serf->core.table, member)->status != STATUS_FAILED)
+        return VACANCY_UNKNOWN;
+    const uint32_t *vacancy = number_map_find(&serf->failed_members.vacancies, member);
+    return vacancy ? *vacancy : VACANCY_UNKNOWN;
+}
+
+/* If memory runs out, the vacancy is unknown. */
+void serf_set_vacancy(struct serf *serf, struct span name, uint32_t vacancy)
+{
+    uint32_t member = member_table_find(&serf->core.table, name);
+    if (member == MEMBER_NONE)
+        return;
+    free(number_map_remove(&serf->failed_members.vacancies, member));
+    uint32_t *stored = vacancy != VACANCY_UNKNOWN ? malloc(sizeof *stored) : NULL;
+    if (stored && number_map_insert(&serf->failed_members.vacancies, member, stored))
+        *stored = vacancy;
+    else
+        free(stored);
+}
 
 void failed_members_write(const struct serf *serf, bool is_short, struct buffer *out)
 {
@@ -50,6 +80,7 @@ void failed_members_write(const struct serf *serf, bool is_short, struct buffer 
             .name = identity_name(identity),
             .versions = span_make(identity->versions, VERSIONS_SIZE),
             .age = core_member_age(&serf->core, member) / NANOSECONDS_PER_S,
+            .vacancy = failed_members_vacancy(serf, member),
             .port = identity->port,
             .is_replaced = record->is_replaced,
         };
@@ -100,6 +131,7 @@ static void merge_member(struct serf *serf, const struct failed_member *failed)
         return;
     member_set_status(table, member, STATUS_FAILED);
     member_at(table, member)->is_replaced = failed->is_replaced;
+    serf_set_vacancy(serf, failed->name, failed->vacancy);
     core_set_member_age(&serf->core, member, failed->age * NANOSECONDS_PER_S);
     last_tags_note_lost_contact(member_at(table, member));
     swim_note_failed(serf->swim, failed->name);

@@ -14,17 +14,25 @@
 #ifndef SERF_FAILED_MEMBERS_H
 #define SERF_FAILED_MEMBERS_H
 
+#include "number_map.h"
 #include "serf_message.h"
 
 struct serf;
 
 struct failed_members {
-    uint64_t cluster;        /* the id of the cluster at the time of the last state */
-    uint64_t learning_until; /* lists are accepted until then */
-    uint64_t next_request;   /* the earliest time of another join for the list */
-    bool awaits_list;        /* the last such join has not been answered */
-    bool has_removed;        /* a member has been pruned or reaped since the start */
+    uint64_t cluster;            /* the id of the cluster at the time of the last state */
+    uint64_t learning_until;     /* lists are accepted until then */
+    uint64_t next_request;       /* the earliest time of another join for the list */
+    bool awaits_list;            /* the last such join has not been answered */
+    bool has_removed;            /* a member has been pruned or reaped since the start */
+    struct number_map vacancies; /* slot -> uint32_t (owned); stale unless the member has failed */
 };
+
+/* Call this when a member has failed. */
+void failed_members_note_failure(struct serf *serf, uint32_t member);
+
+/* Returns the value of serf_set_vacancy. */
+uint32_t failed_members_vacancy(const struct serf *serf, uint32_t member);
 
 /* Appends the "Failed" field of a state: a msgpack array of at most 1,000 failed members. With
  * `is_short`, each has the short form of its metadata, if there is one. */

@@ -65,6 +65,7 @@ void members_handle_leave(struct serf *serf, uint32_t member, struct atom *ident
         serf->metrics.failed++;
         member_set_status(&serf->core.table, member, STATUS_FAILED);
         record_failed(serf, member);
+        failed_members_note_failure(serf, member);
         serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberFailed: %.*s %s", SPAN_PRINT(name),
                  address_of(serf, member, address));
         coalesce_member_event(serf, member, identity, MEMBER_EVENT_FAILED);

@@ -244,13 +244,67 @@ def lose_and_replace_a_worker(cluster):
     cluster.wait_status("worker-1", "failed")
     assert states(first) == ["down", "no-runner"]
     replacement = cluster.agent(OURS, "worker-2", *WORKER, join=[first], profile="local")
-    wait_until(lambda: states(first) == ["degraded", "running"], "the worker is replaced")
+    wait_until(lambda: states(first) == ["healthy", "running"], "the worker is replaced")
     return first, replacement
 
 
 def states(agent):
     status = report(agent)
     return [each["state"] for each in status["services"] + status["jobs"]]
+
+
+REPLACED = "All {} members are alive; 1 that failed has been replaced"
+
+
+def start_web_servers(cluster):
+    web = "-tag=svc:web=80:passing"
+    first = cluster.grow(OURS, "web-1", web, profile="local")
+    return first, *[cluster.grow(OURS, f"web-{number}", web, join=[first], profile="local") for number in (2, 3)]
+
+
+def wait_urgent(agents, lost):
+    for agent in agents:
+        wait_check(agent, 2, f"{lost.name} failed.*")
+
+
+def test_a_lost_member_is_no_problem_once_it_is_replaced_even_after_a_scale_down(cluster, start):
+    *survivors, lost = start_web_servers(cluster)
+    lost.kill()
+    wait_urgent(survivors, lost)
+    replacement = cluster.agent(OURS, "web-4", "-tag=svc:web=80:passing", join=survivors[:1], profile="local")
+    for agent in *survivors, replacement:
+        wait_check(agent, 0, REPLACED.format(3))
+    assert replacement.run("status", "-all", "-check").returncode == 0
+    assert replacement.statuses()[lost.name] == "failed" and "3 of 3 healthy" in replacement.cli("status")
+
+    survivors[1].leave()
+    wait_check(replacement, 0, REPLACED.format(2))
+    newcomer, _, page = start()
+    newcomer.join(replacement)
+    page.wait(f"[{LEVEL}, {HEADLINE}, {CARDS}]", ["ok", REPLACED.format(3), ["alive"]])
+
+    replacement.kill()
+    wait_urgent([survivors[0], newcomer], replacement)
+
+
+def test_a_member_with_another_service_role_or_kind_of_name_is_no_replacement(cluster):
+    *survivors, lost = start_web_servers(cluster)
+    lost.kill()
+    wait_urgent(survivors, lost)
+    newcomers = [cluster.agent(OURS, name, *flags, join=survivors[:1], profile="local") for name, flags in (
+        ("web-job", []), ("web-canary", ["-tag=svc:web=80:passing", "-tag=role=canary"]), ("db-1", ["-tag=svc:web=80:passing"]))]
+    cluster.wait_status("db-1", "alive")
+    wait_urgent([*survivors, *newcomers] * 2, lost)
+
+
+def test_a_member_that_returns_from_a_reboot_is_no_replacement(cluster):
+    first, rebooted, lost = start_web_servers(cluster)
+    rebooted.leave()
+    lost.kill()
+    wait_check(first, 2, ".*")
+    returned = cluster.agent(OURS, rebooted.name, "-tag=svc:web=80:passing", join=[first], profile="local")
+    cluster.wait_status(returned.name, "alive")
+    wait_urgent([first, returned] * 2, lost)
 
 
 def test_an_orderly_scale_to_zero_after_a_replaced_failure_is_no_outage_also_for_newcomers(cluster):

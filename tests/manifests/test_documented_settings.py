@@ -122,11 +122,13 @@ def test_with_the_documented_lists_only_a_required_service_is_down_after_scaling
     cluster.wait_status(lost.name, "failed")
     replacement = start_worker(cluster, objects, "worker-2")
     wait_until(lambda: "running on worker-2" in default.cli("status"), "the diagnosis has seen the replacement")
+    for pod in (*listing, default):
+        wait_kinds(pod)
     delete_pod(objects, *replacement)
     for pod in (*listing, default):
-        wait_kinds(pod, "failed")
+        wait_kinds(pod)
     for _ in range(ABSENCE_GRACE_S + 5):
-        assert [kinds(pod) for pod in (*listing, default)] == [{"failed"}] * 3
+        assert [kinds(pod) for pod in (*listing, default)] == [set()] * 3
         time.sleep(1)
     pending = alerts(tmp_path, *listing, default)
     assert "SerfServiceDown" not in pending and "SerfJobFailing" not in pending
@@ -134,7 +136,7 @@ def test_with_the_documented_lists_only_a_required_service_is_down_after_scaling
     for pod, job in zip(webs, schedulers):
         delete_pod(objects, pod, job)
     for pod in listing:
-        wait_kinds(pod, "failed", "service-down", "job-failing")
+        wait_kinds(pod, "service-down", "job-failing")
 
 
 # --- a DaemonSet on autoscaled nodes ---

@@ -3,6 +3,7 @@ census_sources = files(
   'member_history.c',
   'replaced_members.c',
   'service_census.c',
+  'vacancies.c',
 )
 census_includes = include_directories('.')
 census_library = static_library('census', census_sources, include_directories: census_includes,

@@ -8,6 +8,7 @@
 #include "job_findings.h"
 #include "json_writer.h"
 #include "replaced_members.h"
+#include "vacancies.h"
 #include "service_findings.h"
 #include "service_report.h"
 #include "starting_services.h"
@@ -175,9 +176,13 @@ static void mark_replaced_members(struct diagnosis *diagnosis)
 {
     struct node *node = diagnosis->config.node;
     struct member_view member;
+    struct serf_stats stats;
     for (uint32_t position = 0; serf_next_member(node_serf(node), &position, &member);)
         if (member_is_newly_replaced(&member, &diagnosis->census, &diagnosis->jobs))
             serf_mark_replaced(node_core(node), member.name);
+    serf_stats(node_serf(node), &stats);
+    if (stats.failed > 0)
+        vacancies_update(node_core(node), &diagnosis->config.metrics->members);
 }
 
 /* The peers of a member that has restarted try to reach it about once per reconnect_interval. Seed

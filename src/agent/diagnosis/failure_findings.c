@@ -40,7 +40,7 @@ static bool has_left(const struct survey *survey, const struct member_view *memb
 
 static void survey_member(struct survey *survey, const struct member_view *member)
 {
-    if (has_left(survey, member))
+    if (has_left(survey, member) || member->vacancy == VACANCY_FILLED)
         return;
     const struct member_history_entry *history =
         member_history_find(survey->input->member_history, member->name);

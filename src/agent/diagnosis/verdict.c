@@ -6,6 +6,7 @@
 #include "service_findings.h"
 #include "service_report.h"
 #include "utf8.h"
+#include "vacancies.h"
 
 #include <stdio.h>
 
@@ -37,20 +38,25 @@ static void judge_members(struct verdict *verdict, const struct diagnose_input *
     struct serf_stats stats;
     serf_stats(input->serf, &stats);
     uint32_t alive = stats.members - stats.failed - stats.left;
+    uint32_t replaced = stats.failed > 0 ? vacancies_count_filled(input->serf) : 0;
+    uint32_t failed = stats.failed - replaced;
     uint64_t unreachable = serf_swim_metrics(input->serf)->unreachable;
     const char *doubt = doubt_about_members(input);
     if (alive == 1)
         buffer_append_text(text, "1 member is alive");
     else
         buffer_printf(text, "All %u members are alive", alive);
+    if (replaced > 0)
+        buffer_printf(text, "; %u that failed %s been replaced", replaced,
+                      plural(replaced, "has", "have"));
     if (doubt && worsens(verdict, LEVEL_UNKNOWN, text))
         buffer_append_text(text, doubt);
     verdict->best = verdict->level;
     if (unreachable > 0 && worsens(verdict, LEVEL_WARNING, text))
         buffer_printf(text, "%u of %u members %s unreachable", (unsigned)unreachable, alive,
                       plural(unreachable, "is", "are"));
-    if (stats.failed > 0 && worsens(verdict, LEVEL_URGENT, text))
-        buffer_printf(text, "%u of %u members failed", stats.failed, stats.failed + alive);
+    if (failed > 0 && worsens(verdict, LEVEL_URGENT, text))
+        buffer_printf(text, "%u of %u members failed", failed, failed + alive);
 }
 
 struct verdict verdict_of(const struct diagnose_input *input, const struct findings *findings)

@@ -603,6 +603,11 @@ void serf_mark_replaced(struct serf *serf, struct span name)
     (void)serf, (void)name;
 }
 
+void serf_set_vacancy(struct serf *serf, struct span name, uint32_t vacancy)
+{
+    (void)serf, (void)name, (void)vacancy;
+}
+
 /* There is no other member to ask. */
 uint32_t serf_query(struct serf *serf, uint64_t now, const struct serf_query_parameters *parameters,
                     struct buffer *error)
