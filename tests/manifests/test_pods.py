@@ -48,7 +48,7 @@ def check_only_the_members_have_the_role(cluster, objects):
         assert len(set(names)) == len(names), "server-side apply rejects duplicate variables"
         agent = cluster.prepare(OURS, kind)
         agent.variables = {name: value for name, value in environment_in(objects, kind).items()
-                           if name.startswith(("SERF_AGENT_TAG", "SERF_AGENT_ROLE"))}
+                           if name.startswith(("SERF_AGENT_TAG", "SERF_AGENT_ROLE", "SERF_ONLY_TAGS"))}
         tags[kind] = agent.start().members()[kind]["tags"]
     assert tags["Deployment"]["role"] == "web"
     assert tags["CronJob"] == {"namespace": "default", "node": "node-1", "purpose": "key-rotation"}
@@ -64,7 +64,7 @@ def test_the_charts_rotation_pod_has_none_of_the_applications_tags(cluster, tmp_
     check_only_the_members_have_the_role(cluster, rendered(tmp_path, values, *ROTATION))
 
 
-@pytest.mark.parametrize("literal", ["SERF_AGENT_TAGS=role=web", "SERF_AGENT_ROLE=web"])
+@pytest.mark.parametrize("literal", ["SERF_AGENT_TAGS=role=web", "SERF_AGENT_ROLE=web", "SERF_AGENT_TAG_ROLE=web"])
 def test_the_overlays_rotation_pod_has_none_of_the_applications_tags(cluster, tmp_path, literal):
     (tmp_path / "kubernetes").symlink_to(DIRECTORY)
     (tmp_path / "kustomization.yaml").write_text(json.dumps({

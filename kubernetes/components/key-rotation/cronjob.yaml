@@ -95,6 +95,8 @@ spec:
                   value: ""
                 - name: SERF_AGENT_ROLE
                   value: ""
+                - name: SERF_ONLY_TAGS
+                  value: namespace node purpose
               ports:
                 - name: serf-tcp
                   protocol: TCP

@@ -2,8 +2,7 @@
 # See docs/encryption.md.
 #
 # The Job can read and patch only this Secret, and concurrent Jobs are safe. Its pod joins the cluster without the members'
-# services and tags. Set your tags in SERF_AGENT_TAGS, because the pod would inherit a single tag such as
-# SERF_AGENT_TAG_ROLE from serf-settings.
+# services and tags.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -8,6 +8,7 @@
 #include "endpoint.h"
 #include "files.h"
 #include "saved_text.h"
+#include "words.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -313,6 +314,15 @@ static bool read_tag(struct agent_config *config, const char *variable)
     return good;
 }
 
+/* The pod that rotates the key shares the members' ConfigMap, and must not pass for one of them. Its
+ * manifest cannot know their tags in order to clear them, so it lists its own in SERF_ONLY_TAGS. */
+static bool is_wanted_tag(char *const *environment, const char *variable)
+{
+    const char *only = find(environment, "SERF_ONLY_TAGS");
+    struct span tag;
+    return !only || (span_cut_start(name_of(variable), TAG_PREFIX, &tag) && words_include(only, tag));
+}
+
 bool agent_config_read_environment(struct agent_config *config, char *const *environment,
                                    struct buffer *error)
 {
@@ -321,7 +331,7 @@ bool agent_config_read_environment(struct agent_config *config, char *const *env
             !read_key(config, &config_keys[i], environment, error))
             return false;
     for (char *const *variable = environment; *variable; variable++)
-        if (is_tag(*variable) && !read_tag(config, *variable))
+        if (is_tag(*variable) && is_wanted_tag(environment, *variable) && !read_tag(config, *variable))
             return false;
     return true;
 }
