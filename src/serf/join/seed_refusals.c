@@ -32,7 +32,8 @@ static bool may_still_refuse(const struct join *join, const struct endpoint *add
 }
 
 /* An agent closes a stream with another label before it reads any more, so a complaint about the key
- * shows that it has accepted ours. */
+ * shows that it has accepted ours. Only an encrypted HashiCorp Serf agent from before labels existed
+ * complains in any case, and cannot be told apart. */
 static bool has_only_other_key(const struct serf *serf, const struct contact *contact)
 {
     const struct swim_config *config = &serf->config.swim;
