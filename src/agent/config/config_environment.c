@@ -320,7 +320,8 @@ static bool is_wanted_tag(char *const *environment, const char *variable)
 {
     const char *only = find(environment, "SERF_ONLY_TAGS");
     struct span tag;
-    return !only || (span_cut_start(name_of(variable), TAG_PREFIX, &tag) && words_include(only, tag));
+    return !only ||
+           (span_cut_start(name_of(variable), TAG_PREFIX, &tag) && words_include(only, tag));
 }
 
 bool agent_config_read_environment(struct agent_config *config, char *const *environment,
@@ -331,7 +332,8 @@ bool agent_config_read_environment(struct agent_config *config, char *const *env
             !read_key(config, &config_keys[i], environment, error))
             return false;
     for (char *const *variable = environment; *variable; variable++)
-        if (is_tag(*variable) && is_wanted_tag(environment, *variable) && !read_tag(config, *variable))
+        if (is_tag(*variable) && is_wanted_tag(environment, *variable) &&
+            !read_tag(config, *variable))
             return false;
     return true;
 }
