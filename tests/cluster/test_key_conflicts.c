@@ -149,6 +149,40 @@ TEST_F(a_label_that_is_not_sent_proves_nothing, begin, end)
     assert_conflicts_for(120, "....");
 }
 
+/* Replaces one pod at a time, as each of the steps that encrypt or label a running cluster does. */
+static void roll_without_conflict(const char *key)
+{
+    for (uint32_t i = 0; i < 3; i++) {
+        network_kill(network, &network->hosts[i]);
+        assert_conflicts_for(20, "...");
+        start(i, i, key);
+        assert_conflicts_for(20, "...");
+    }
+    assert_true(network_agrees(network));
+}
+
+TEST_F(the_three_steps_that_encrypt_a_running_cluster_cause_no_conflict, begin, end)
+{
+    start_cluster(2, NULL);
+    for (int step = 1; step <= 3; step++) {
+        config.swim.verify_outgoing = step >= 2;
+        config.swim.verify_incoming = step >= 3;
+        roll_without_conflict(new_key);
+    }
+}
+
+TEST_F(the_three_steps_that_label_a_running_cluster_cause_no_conflict, begin, end)
+{
+    static const enum label_mode steps[] = {LABEL_ACCEPT, LABEL_SEND, LABEL_STRICT};
+    config.swim.label = SPAN_EMPTY;
+    start_cluster(2, old_key);
+    config.swim.label = span_text("default/shop");
+    for (size_t step = 0; step < 3; step++) {
+        config.swim.label_mode = steps[step];
+        roll_without_conflict(old_key);
+    }
+}
+
 /* --- a missed rotation --- */
 
 static void change_keys(enum key_operation operation, const char *key)
@@ -223,6 +257,39 @@ TEST_F(a_member_that_restarts_with_a_wrong_key_does_not_lock_the_majority_out, b
     start(2, 2, new_key);
     network_run(network, SECONDS(1));
     assert_conflicts_for(600, "..N");
+}
+
+TEST_F(the_survivor_of_two_is_not_locked_out_by_a_replacement_with_a_stale_key, begin, end)
+{
+    start_cluster(1, old_key);
+    finish_rotation_and_heal();
+    network_kill(network, &network->hosts[1]);
+    network_run(network, SECONDS(60));
+    start(2, 2, old_key);
+    network_run(network, SECONDS(1));
+    assert_conflicts_for(300, "..N");
+}
+
+TEST_F(the_last_old_pod_of_a_rollout_is_not_locked_out_because_of_an_earlier_failure, begin, end)
+{
+    start_cluster(2, old_key);
+    network_kill(network, &network->hosts[2]);
+    network_run(network, SECONDS(60));
+    start(3, 4, new_key);
+    host_leave(network, &network->hosts[1]);
+    network_run(network, SECONDS(10));
+    network_kill(network, &network->hosts[1]);
+    assert_conflicts_for(300, "...NN");
+}
+
+TEST_F(a_member_is_locked_out_even_if_it_has_reaped_its_peers, begin, end)
+{
+    config.reconnect_timeout = SECONDS(60);
+    start_cluster(2, old_key);
+    cut_off(2, 2);
+    finish_rotation_and_heal();
+    assert_int_equal(host_count(&network->hosts[2], STATUS_FAILED), 0);
+    assert_conflicts_for(300, "..L");
 }
 
 TEST_F(a_member_that_nothing_restarts_is_not_locked_out_forever, begin, end)

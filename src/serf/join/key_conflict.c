@@ -9,15 +9,23 @@ enum { CLEAN_JOINS_MIN = 3 };
 /* A member that has had no seed nodes, or no DNS, for this long may be running jobs already. */
 static const uint64_t newcomer_age_max = 2 * NANOSECONDS_PER_MINUTE;
 
-static bool has_failed_member_at(const struct serf *serf, const struct endpoint *address)
+/* The members that took part in a rotation are still where they were. A refusal from any other address
+ * may come from a replacement with a stale key, and the survivor must not yield to that. A lone member
+ * may have reaped its peers by now, so it also goes by what it remembers of the seed addresses. */
+static bool has_lost_member_at(const struct serf *serf, const struct endpoint *address)
 {
     const struct member_table *table = &serf->core.table;
-    for (uint32_t member = 0; member < table->slot_count; member++)
-        if (member_at(table, member)->identity &&
-            member_at(table, member)->status == STATUS_FAILED &&
-            member_is_at(table, member, address))
+    bool is_listed = false;
+    for (uint32_t member = 0; member < table->slot_count; member++) {
+        if (!member_at(table, member)->identity || !member_is_at(table, member, address))
+            continue;
+        if (member_at(table, member)->status == STATUS_FAILED)
             return true;
-    return false;
+        is_listed = true;
+    }
+    return !is_listed && core_other_live_count(&serf->core) == 0 &&
+           serf_member_list_state(serf) == MEMBER_LIST_ISOLATED &&
+           seed_members_was_advertised(serf, address);
 }
 
 static bool is_newcomer(const struct serf *serf)
@@ -30,20 +38,15 @@ static bool is_newcomer(const struct serf *serf)
 static enum key_conflict find_conflict(const struct serf *serf)
 {
     const struct seed_refusals *refusals = &serf->retry_join.refusing;
-    uint32_t refusing = 0, unmet = 0, failed = 0, others = core_other_live_count(&serf->core);
+    uint32_t unmet = 0, lost = 0;
     for (uint32_t i = 0; i < refusals->count; i++) {
         const struct seed_refusal *entry = &refusals->entries[i];
         if (!entry->has_other_key)
             continue;
-        refusing++;
         unmet += !seed_refusals_has_met(serf, &entry->address);
-        failed += has_failed_member_at(serf, &entry->address);
+        lost += has_lost_member_at(serf, &entry->address);
     }
-    /* The lost members may have been replaced or reaped, so any address counts for a lone member. */
-    bool is_outnumbered =
-        others > 0 ? failed > others
-                   : refusing > 0 && serf_member_list_state(serf) == MEMBER_LIST_ISOLATED;
-    if (serf->key_conflict.has_lost_member && is_outnumbered)
+    if (serf->key_conflict.has_lost_member && lost > core_other_live_count(&serf->core))
         return KEY_CONFLICT_LOCKED_OUT;
     return unmet > 0 && is_newcomer(serf) ? KEY_CONFLICT_NEWCOMER : KEY_CONFLICT_NONE;
 }

@@ -6,8 +6,9 @@
  *
  * - A *newcomer* has been refused ever since it started, by seed nodes that it has never met. It may
  *   have met other newcomers, as the pods of a rollout with a wrong key do.
- * - A member is *locked out* if it has lost at least half of its cluster, and no key query has reached
- *   it since. It has then missed a rotation, whereas the members that took part have had such a query.
+ * - A member is *locked out* if it has lost at least half of its cluster, their addresses refuse it, and
+ *   no key query has reached it since. It has then missed a rotation, whereas the members that took part
+ *   have had such a query. Members that crash and return to their addresses with another key look alike.
  *
  * The refusing side may have no candidate for a job, and no member can find out. A conflict therefore
  * expires, and the split then counts as a partition like any other. */

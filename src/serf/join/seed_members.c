@@ -178,6 +178,16 @@ bool seed_members_has_met(const struct serf *serf, const struct endpoint *seed)
     return false;
 }
 
+bool seed_members_was_advertised(const struct serf *serf, const struct endpoint *seed)
+{
+    for (uint32_t i = 0; i < serf->seed_members.count; i++) {
+        const struct snapshot_seed *known = &serf->seed_members.entries[i].known;
+        if (known->name && endpoint_equal(&known->address, seed))
+            return true;
+    }
+    return false;
+}
+
 bool seed_members_any_missing(const struct serf *serf)
 {
     for (uint32_t i = 0; i < serf->seed_members.count; i++)

@@ -71,6 +71,9 @@ void seed_members_member_joined(struct serf *serf, uint32_t member);
 /* Returns whether some member is remembered at this seed address. */
 bool seed_members_has_met(const struct serf *serf, const struct endpoint *seed);
 
+/* Returns whether that member has advertised the address as its own, which a load balancer's is not. */
+bool seed_members_was_advertised(const struct serf *serf, const struct endpoint *seed);
+
 /* Returns whether the member that was last seen at some configured seed address is not live. */
 bool seed_members_any_missing(const struct serf *serf);
 
