@@ -254,6 +254,8 @@ def states(agent):
 
 
 REPLACED = "All {} members are alive; 1 that failed has been replaced"
+DISCOVERY_S = 60  # Members that an agent meets in this time are not new to it.
+COALESCING_S = 4  # longer than member events are delayed
 
 
 def start_web_servers(cluster):
@@ -305,6 +307,52 @@ def test_a_member_that_returns_from_a_reboot_is_no_replacement(cluster):
     returned = cluster.agent(OURS, rebooted.name, "-tag=svc:web=80:passing", join=[first], profile="local")
     cluster.wait_status(returned.name, "alive")
     wait_urgent([first, returned] * 2, lost)
+
+
+@pytest.mark.slow
+def test_an_upgraded_member_that_learns_of_a_failure_from_the_last_release_does_not_call_it_replaced(cluster):
+    first = cluster.grow(previous_release(), "web-1", profile="local")
+    upgraded, lost = (cluster.grow(previous_release(), f"web-{number}", join=[first], profile="local") for number in (2, 3))
+    lost.kill()
+    cluster.wait_status(lost.name, "failed")
+    time.sleep(COALESCING_S)  # The failure is then older than the upgraded agent.
+    upgraded.leave()
+    upgraded = cluster.agent(OURS, upgraded.name, join=[first], profile="local")
+    wait_until(lambda: upgraded.statuses().get(lost.name) == "failed", "it has learned of the failure")
+    assert_stays_urgent(upgraded, lost)
+
+
+def assert_stays_urgent(agent, lost):
+    time.sleep(COALESCING_S)
+    for _ in range(3):  # One diagnosis notes the group's size, and the next compares it.
+        done = agent.run("status", "-check")
+        assert done.returncode == 2 and done.stdout.startswith(f"{lost.name} failed"), done.stdout
+
+
+@pytest.mark.slow
+def test_a_failure_in_a_rolling_reboot_is_not_replaced_by_the_next_member_that_returns(cluster):
+    first = cluster.grow(OURS, "web-1", profile="local")
+    back, away, lost = (cluster.grow(OURS, f"web-{number}", join=[first], profile="local") for number in (2, 3, 4))
+    time.sleep(DISCOVERY_S)
+    back.leave()
+    time.sleep(COALESCING_S)
+    cluster.grow(OURS, back.name, join=[first], profile="local")
+    away.leave()
+    lost.kill()
+    wait_urgent([first], lost)
+    cluster.agent(OURS, away.name, join=[first], profile="local")
+    cluster.wait_status(away.name, "alive")
+    assert_stays_urgent(first, lost)
+
+
+def test_the_pod_that_rotates_the_key_is_no_replacement(cluster):
+    first = cluster.grow(OURS, "serf-1", profile="local")
+    _, lost = (cluster.grow(OURS, f"serf-{number}", join=[first], profile="local") for number in (2, 3))
+    lost.kill()
+    wait_urgent([first], lost)
+    rotation = cluster.agent(OURS, "serf-key-rotation-1", "-tag=purpose=key-rotation", join=[first], profile="local")
+    cluster.wait_status(rotation.name, "alive")
+    assert_stays_urgent(first, lost)
 
 
 def test_an_orderly_scale_to_zero_after_a_replaced_failure_is_no_outage_also_for_newcomers(cluster):

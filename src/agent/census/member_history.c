@@ -93,6 +93,8 @@ static void record_event(struct member_history *history, enum member_event_type 
     if (!entry)
         return;
     entry->since = now;
+    if (entry->met == 0 && type == MEMBER_EVENT_JOIN)
+        entry->met = now;
     entry->gone = type == MEMBER_EVENT_LEAVE || type == MEMBER_EVENT_FAILED;
     if (type != MEMBER_EVENT_FAILED)
         return;
@@ -178,6 +180,7 @@ void member_history_adjust_clock(struct member_history *history, int64_t time_of
     for (uint32_t i = 0; i < history->count; i++) {
         struct member_history_entry *entry = &history->entries[i];
         entry->since = (uint32_t)(entry->since + moved);
+        entry->met = entry->met != 0 ? (uint32_t)(entry->met + moved) : 0;
         entry->failed = (uint32_t)(entry->failed + moved);
         entry->first_restart = (uint32_t)(entry->first_restart + moved);
         entry->last_restart = (uint32_t)(entry->last_restart + moved);

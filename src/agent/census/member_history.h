@@ -14,6 +14,7 @@ enum { FLAP_PERIOD_S = 3600, RESTART_PERIOD_S = 120 };
 struct member_history_entry {
     uint64_t name;     /* hash of the member's name */
     uint32_t since;    /* Unix time of its last join, leave or failure */
+    uint32_t met;      /* Unix time of its first join, or 0 if this agent has never seen it alive */
     uint32_t failures; /* saturates at UINT32_MAX */
     uint32_t failed;   /* Unix time of the last failure, or 0 */
     uint16_t flaps;    /* consecutive failures, each within FLAP_PERIOD_S of the previous one */

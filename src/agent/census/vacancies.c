@@ -16,10 +16,11 @@
 
 struct place {
     uint64_t group, age;
+    uint64_t tenure; /* since this agent first saw it alive, whether or not it has been away since */
     struct span name;
     enum member_status status;
     uint32_t vacancy;
-    bool is_replaced, is_new;
+    bool is_replaced, is_new, was_seen_alive;
 };
 
 /* A sum, because the order of the tags varies. */
@@ -35,7 +36,7 @@ static uint64_t group_of(const struct member_view *member, const struct siphash_
     for (struct span name, value; tag_reader_next(&tags, &name, &value);) {
         if (span_starts_with(name, SERVICE_TAG_PREFIX))
             group += siphash(key, name);
-        else if (span_equal_text(name, "role"))
+        else if (span_equal_text(name, "role") || span_equal_text(name, "purpose"))
             group += siphash(key, value);
     }
     return group;
@@ -58,7 +59,7 @@ static uint32_t size_before(const struct place *group, size_t count, uint64_t ag
 {
     uint32_t size = 0, left = 0, joined = 0;
     for (const struct place *each = group; each < group + count; each++) {
-        bool was_alive = each->status == STATUS_ALIVE && each->age >= age;
+        bool was_alive = each->status == STATUS_ALIVE && each->tenure >= age;
         size += was_alive || is_vacant(each);
         joined += was_alive && each->is_new;
         left += each->status == STATUS_LEAVING ||
@@ -67,8 +68,7 @@ static uint32_t size_before(const struct place *group, size_t count, uint64_t ag
     return size + (left > joined ? left - joined : 0);
 }
 
-static void update_group(struct serf *serf, const struct member_history *history,
-                         const struct place *group, size_t count)
+static void update_group(struct serf *serf, const struct place *group, size_t count)
 {
     uint32_t alive = 0;
     for (size_t i = 0; i < count; i++)
@@ -77,12 +77,30 @@ static void update_group(struct serf *serf, const struct member_history *history
         if (!is_vacant(each))
             continue;
         if (each->vacancy == VACANCY_UNKNOWN) {
-            if (member_history_find(history, each->name)) /* otherwise a peer has reported it */
+            if (each->was_seen_alive) /* otherwise this agent cannot know the earlier size */
                 serf_set_vacancy(serf, each->name, size_before(group, count, each->age));
         } else if (alive >= each->vacancy && each->is_replaced) {
             serf_set_vacancy(serf, each->name, VACANCY_FILLED);
         }
     }
+}
+
+static struct place place_of(const struct member_view *member, const struct member_history *history,
+                             uint64_t own_age)
+{
+    const struct member_history_entry *entry = member_history_find(history, member->name);
+    uint32_t met = entry ? entry->met : 0;
+    uint64_t known = met != 0 && met < history->now ? (history->now - met) * NANOSECONDS_PER_S : 0;
+    uint64_t tenure = known > member->age ? known : member->age; /* the history lags behind */
+    return (struct place){.group = group_of(member, &history->key),
+                          .age = member->age,
+                          .tenure = tenure,
+                          .name = member->name,
+                          .status = member->status,
+                          .vacancy = member->vacancy,
+                          .is_replaced = member->is_replaced,
+                          .is_new = tenure < REBOOT_NS && tenure + DISCOVERY_NS < own_age,
+                          .was_seen_alive = met != 0};
 }
 
 void vacancies_update(struct serf *serf, const struct member_history *history)
@@ -96,19 +114,12 @@ void vacancies_update(struct serf *serf, const struct member_history *history)
         return;
     size_t count = 0;
     for (uint32_t position = 0; serf_next_member(serf, &position, &member);)
-        places[count++] = (struct place){.group = group_of(&member, &history->key),
-                                         .age = member.age,
-                                         .name = member.name,
-                                         .status = member.status,
-                                         .vacancy = member.vacancy,
-                                         .is_replaced = member.is_replaced,
-                                         .is_new = member.age < REBOOT_NS &&
-                                                   member.age + DISCOVERY_NS < self.age};
+        places[count++] = place_of(&member, history, self.age);
     qsort(places, count, sizeof *places, by_group);
     for (size_t first = 0, end = 0; first < count; first = end) {
         while (end < count && places[end].group == places[first].group)
             end++;
-        update_group(serf, history, places + first, end - first);
+        update_group(serf, places + first, end - first);
     }
     free(places);
 }
