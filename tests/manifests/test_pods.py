@@ -10,6 +10,7 @@ from chart import ROTATION, rendered
 from kube_objects import BUILT, agent_of, filled_in, settings
 from manifests import DIRECTORY, must, parse, require_tools
 from pods import POD, for_this_machine
+from previous import previous_release
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -41,12 +42,12 @@ def test_the_agent_accepts_the_pods_settings(name, kind, tmp_path):
     assert values["SERF_AGENT_NODE_NAME"] in done.stdout
 
 
-def check_only_the_members_have_the_role(cluster, objects):
+def check_only_the_members_have_the_role(cluster, objects, program=OURS):
     tags = {}
     for kind in "Deployment", "CronJob":
         names = [entry["name"] for entry in agent_of(objects, kind)["env"]]
         assert len(set(names)) == len(names), "server-side apply rejects duplicate variables"
-        agent = cluster.prepare(OURS, kind)
+        agent = cluster.prepare(program, kind)
         agent.variables = {name: value for name, value in environment_in(objects, kind).items()
                            if name.startswith(("SERF_AGENT_TAG", "SERF_AGENT_ROLE", "SERF_ONLY_TAGS"))}
         tags[kind] = agent.start().members()[kind]["tags"]
@@ -62,6 +63,12 @@ def check_only_the_members_have_the_role(cluster, objects):
 def test_the_charts_rotation_pod_has_none_of_the_applications_tags(cluster, tmp_path, values):
     require_tools("helm")
     check_only_the_members_have_the_role(cluster, rendered(tmp_path, values, *ROTATION))
+
+
+@pytest.mark.slow
+def test_the_charts_rotation_pod_has_none_of_them_with_the_image_of_the_last_release_either(cluster, tmp_path):
+    """`helm upgrade --reuse-values` keeps an image that the user has chosen."""
+    check_only_the_members_have_the_role(cluster, rendered(tmp_path, {"tags": {"role": "web"}}, *ROTATION), previous_release())
 
 
 @pytest.mark.parametrize("literal", ["SERF_AGENT_TAGS=role=web", "SERF_AGENT_ROLE=web", "SERF_AGENT_TAG_ROLE=web"])

@@ -126,8 +126,13 @@ spec:
                   value: ""
                 - name: SERF_AGENT_ROLE
                   value: ""
-                - name: SERF_ONLY_TAGS
-                  value: namespace node purpose
+                {{- $shared := (include (print $.Template.BasePath "/configmap.yaml") $ | fromYaml).data }}
+                {{- range $variable, $_ := omit $shared "SERF_AGENT_TAG_NAMESPACE" "SERF_AGENT_TAG_NODE" "SERF_AGENT_TAG_PURPOSE" }}
+                {{- if hasPrefix "SERF_AGENT_TAG_" $variable }}
+                - name: {{ $variable }}
+                  value: ""
+                {{- end }}
+                {{- end }}
               ports:
                 {{- include "serf.gossipPorts" $ | nindent 16 }}
               # Holds back the command until the member has joined the cluster.
