@@ -358,6 +358,127 @@ def test_a_thread_of_the_loops_pool_waits_in_close_even_if_the_job_has_started_i
     assert output == ["finished", "closed"], log
 
 
+def test_a_thread_of_the_applications_pool_waits_in_close_even_if_the_job_has_started_it():
+    output, log = run_script("python", None, """
+        import concurrent.futures, logging, threading, cserf
+
+        cluster, began, waiting = cserf.connect(standalone=True), threading.Event(), threading.Event()
+        logging.getLogger("cserf").addFilter(lambda record: "Waiting for job" in record.msg and waiting.set())
+        pool = concurrent.futures.ThreadPoolExecutor(1)
+        job = cluster.job("report", start=lambda: pool.submit(began.set), stop=lambda: (waiting.wait(), print("finished")))
+        began.wait()
+        pool.submit(job.close).result()
+        print("closed")
+    """)
+    assert output == ["finished", "closed"], log
+
+
+def test_a_task_of_the_job_does_not_wait_an_hour_in_close_even_if_the_pool_is_the_applications():
+    output, log = run_script("python", None, """
+        import concurrent.futures, threading, cserf
+
+        cluster, done = cserf.connect(standalone=True), threading.Event()
+        pool = concurrent.futures.ThreadPoolExecutor(1)
+        pool.submit(int).result()
+        cluster.job("report", start=lambda: pool.submit(lambda: (cluster.close(), done.set())), stop=done.wait)
+        done.wait()
+        print("closed")
+    """)
+    assert output == ["closed"], log
+
+
+@pytest.mark.parametrize("future", ["asyncio.run_coroutine_threadsafe(asyncio.to_thread(waiting.wait), other_loop)",
+                                    "pool.submit(waiting.wait) and pool.submit(int)"])
+def test_close_on_an_event_loop_waits_for_a_job_that_does_not_need_that_loop(future):
+    output, log = run_script("python", None, f"""
+        import asyncio, concurrent.futures, logging, threading, cserf
+
+        cluster, began, waiting = cserf.connect(standalone=True), threading.Event(), threading.Event()
+        logging.getLogger("cserf").addFilter(lambda record: "Waiting for job" in record.msg and waiting.set())
+        pool, other_loop = concurrent.futures.ThreadPoolExecutor(1), asyncio.new_event_loop()
+        threading.Thread(target=other_loop.run_forever, daemon=True).start()
+
+        def work(stopping):
+            began.set()
+            ({future}).result()
+            print("finished")
+
+        async def main():
+            cluster.job("report", work)
+            began.wait()
+            cluster.close()
+            print("closed")
+            waiting.set()
+
+        asyncio.run(main())
+    """)
+    assert output == ["finished", "closed"], log
+
+
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_close_on_an_event_loop_does_not_wait_an_hour_for_a_job_that_needs_that_loop(has_begun):
+    output, log = run_script("python", None, f"""
+        import asyncio, threading, cserf
+
+        cluster, submitted = cserf.connect(standalone=True), threading.Event()
+
+        def work(loop):
+            future = asyncio.run_coroutine_threadsafe(asyncio.sleep(1), loop)
+            submitted.set()
+            future.result()
+
+        async def main():
+            loop = asyncio.get_running_loop()
+            cluster.job("report", lambda stopping: work(loop))
+            submitted.wait()
+            if {has_begun}:
+                await asyncio.sleep(0)
+            cluster.close()
+            print("closed")
+            await asyncio.sleep(1.5)
+
+        asyncio.run(main())
+    """)
+    assert output == ["closed"] and "await aclose()" in log, log
+
+
+def test_a_signal_handler_that_has_interrupted_a_log_call_waits_for_a_job_that_does_not_log():
+    output, log = run_script("python", None, """
+        import logging, signal, threading, cserf
+
+        class Interrupting:
+            def __str__(self):
+                signal.raise_signal(signal.SIGTERM)
+                return ""
+
+        cluster, began, waiting = cserf.connect(standalone=True), threading.Event(), threading.Event()
+        logging.getLogger("cserf").addFilter(lambda record: "Waiting for job" in record.msg and waiting.set())
+        job = cluster.job("report", start=began.set, stop=lambda: (waiting.wait(), print("finished")))
+        signal.signal(signal.SIGTERM, lambda *_: (job.close(), print("closed"), waiting.set()))
+        began.wait()
+        logging.warning("%s", Interrupting())
+    """)
+    assert output == ["finished", "closed"], log
+
+
+def test_a_python_job_that_has_run_and_is_closed_can_be_collected():
+    run_script("python", None, """
+        import gc, threading, weakref, cserf
+
+        began = threading.Event()
+        with cserf.connect(standalone=True) as cluster:
+            job = weakref.ref(cluster.job("report", start=began.set, stop=int))
+            began.wait()
+        del cluster
+        for thread in threading.enumerate():
+            if thread.name.startswith("cserf "):
+                thread.join()
+        thread = None
+        gc.collect()
+        assert job() is None
+    """)
+
+
 def test_a_python_job_that_closes_its_cluster_leaves_the_other_jobs_their_time():
     assert run_script("python", None, """
         import asyncio, threading, time, cserf

@@ -3,17 +3,22 @@
 A job can wait for its tasks in any way, such as with an Event or a lock, and Python does not say who will end such a
 wait. So all that descends from the job's work counts. Coroutines inherit a context variable, but threads start with an
 empty context and have no record of their parent. Thread.start() therefore gets a wrapper, which passes the variable
-on to the threads that a job starts, and leaves all others alone.
+on to the threads that a job starts, and leaves all others alone. The threads of a pool may serve the rest of the
+application too, so ThreadPoolExecutor.submit() gets one that passes it on to the task alone.
 """
 
 from __future__ import annotations
 
+import asyncio
+import concurrent.futures
+import contextlib
 import functools
 import logging
 import sys
 import threading
 import traceback
 import weakref
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextvars import ContextVar
 from types import CodeType, FrameType, MethodType
@@ -22,14 +27,20 @@ from typing import Any
 from ._threads import lock, running_loop
 
 calling_job: ContextVar[object] = ContextVar("cserf calling job", default=None)
-_job_of_thread: weakref.WeakKeyDictionary[threading.Thread, object] = weakref.WeakKeyDictionary()
+# A job refers to its thread, so a strong reference would keep both forever.
+_job_of_thread: weakref.WeakKeyDictionary[threading.Thread, weakref.ref[Any]] = weakref.WeakKeyDictionary()
 
 
 def enter_job(job: object) -> None:
     """Marks the calling thread, and all that it starts, as the work of this job."""
-    with lock:
+    with lock, contextlib.suppress(RuntimeError):  # The pools cannot be imported once Python is shutting down.
         _wrap_thread_start()
-    _job_of_thread[threading.current_thread()] = job
+        _wrap_submit()
+    _mark_thread(job)
+
+
+def _mark_thread(job: object) -> None:
+    _job_of_thread[threading.current_thread()] = weakref.ref(job)
     calling_job.set(job)
 
 
@@ -53,11 +64,38 @@ def _pass_on(job: object, thread: threading.Thread) -> None:
 
     def run(self: threading.Thread) -> None:
         vars(self).pop("run", None)  # It is a reference cycle.
-        _job_of_thread[self] = job
-        calling_job.set(job)
+        _mark_thread(job)
         original()
 
     setattr(thread, "run", MethodType(run, thread))  # Sentry wraps it too, and expects a method.
+
+
+@functools.cache
+def _wrap_submit() -> None:
+    thread_pool = concurrent.futures.ThreadPoolExecutor
+    original = thread_pool.submit
+
+    @functools.wraps(original)
+    def submit(pool: Any, function: Callable[..., Any], /, *args: Any, **options: Any) -> Future[Any]:
+        job = calling_job.get()
+        if job and not running_loop() and type(pool) is thread_pool:  # A subclass may have to pickle the function.
+            function = functools.partial(_run_task, job, function)
+        token = calling_job.set(None)
+        try:
+            return original(pool, function, *args, **options)
+        finally:
+            calling_job.reset(token)
+
+    setattr(thread_pool, "submit", submit)
+
+
+def _run_task(job: object, function: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+    _mark_thread(job)
+    try:
+        return function(*args, **options)
+    finally:
+        calling_job.set(None)
+        _job_of_thread.pop(threading.current_thread(), None)
 
 
 def _receivers(innermost: FrameType | None, *methods: CodeType) -> list[Any]:
@@ -79,15 +117,38 @@ def is_waiting_for_caller(thread: threading.Thread) -> bool:
     return any(each in own for each in awaited)
 
 
-def is_waiting_for_coroutine(job: object) -> bool:
-    """Whether a thread of the job wants the result of run_coroutine_threadsafe(), whose future never counts as running."""
+def _captures(function: object, value: object) -> bool:
+    with contextlib.suppress(ValueError):  # A cell may be empty.
+        return any(cell.cell_contents is value for cell in getattr(function, "__closure__", None) or ())
+    return False
+
+
+def _depends_on(future: Future[Any], loop: asyncio.AbstractEventLoop) -> bool:
+    """Whether the future is a result of run_coroutine_threadsafe() for this loop, and not a pool's or another loop's.
+
+    Only private attributes tell. Until the loop has begun the coroutine, only its queue does, and uvloop hides that.
+    """
+    if future.running() or future.done():
+        return False
+    if callbacks := getattr(future, "_done_callbacks", None):
+        if any(_captures(callback, loop) for callback in callbacks):
+            return True
+    queue = getattr(loop, "_ready", None)
+    return not callbacks if queue is None else any(_captures(handle._callback, future) for handle in list(queue))
+
+
+def is_waiting_for_coroutine(job: object, loop: asyncio.AbstractEventLoop) -> bool:
+    """Whether a thread of the job wants the result of a coroutine on this loop."""
     frames = sys._current_frames()
-    stacks = [frames.get(thread.ident or 0) for thread in threading.enumerate() if _job_of_thread.get(thread) is job]
-    return any(not future.running() and not future.done()
-               for stack in stacks for future in _receivers(stack, Future.result.__code__))
+    stacks = [frames.get(thread.ident or 0) for thread in threading.enumerate() if _job_of_thread.get(thread) == weakref.ref(job)]
+    return any(_depends_on(future, loop) for stack in stacks for future in _receivers(stack, Future.result.__code__))
 
 
 def holds_shared_lock() -> bool:
-    """Whether the caller is a signal handler that has interrupted this client or a log call, which any job may need."""
-    is_logging = _receivers(sys._getframe(), logging.Handler.handle.__code__)
-    return bool(is_logging) or lock._is_owned()  # type: ignore[attr-defined]  # Condition relies on it too.
+    """Whether the caller is a signal handler that has interrupted this client, or a log call that another thread waits for."""
+    if lock._is_owned():  # type: ignore[attr-defined]  # Condition relies on it too.
+        return True
+    held = _receivers(sys._getframe(), logging.Handler.handle.__code__)
+    others = [stack for thread, stack in sys._current_frames().items() if held and thread != threading.get_ident()]
+    methods = logging.Handler.handle.__code__, logging.StreamHandler.flush.__code__
+    return any(handler in held for stack in others for handler in _receivers(stack, *methods))
