@@ -329,6 +329,8 @@ EXPRESSION = {title: chunk("db-07 Größe\n".encode()) + pattern for title, patt
 CHECK = {
     "html": b"\4HTTP/1.0 503 No\r\nA: b\r\n folded\r\n\r\n<h1>Bad password</h1> for http://u:p@db/?token=1",
     "chunked": b"\4HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n",
+    "relative-redirect": b"\4HTTP/1.1 302 Found\r\nLocation: ./x/../y/\xe9?next=/a#top\r\nContent-Length: 0\r\n\r\n",
+    "absolute-redirect": b"\4HTTP/1.1 308 Moved\r\nLocation: https://u:p@SHOP:443//login/..\r\n\r\n",
     "head": b"\1HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n",
 }
 TEXT = {"services": TAGS, "job": b"running:5:drained:waiting", "host": b"[fd00::1]:7374", "filters": b"member-join,user:deploy,*",
