@@ -85,6 +85,37 @@ def test_a_stray_pod_with_another_key_does_not_hold_up_a_rollout_of_the_cluster_
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("key", [OLD_KEY, NEW_KEY], ids=["right key", "wrong key"])
+def test_a_shard_has_no_incumbent_but_still_shows_a_newcomer_which_side_runs_it(cluster, site, key):
+    old, stray, new, _ = site.pods
+    shard = Job(cluster.directory, "orders-1")
+    with Workers() as worker:
+        for pod, its_key in (old, OLD_KEY), (stray, NEW_KEY), (new, key):
+            site.start([pod], its_key, has_jobs=False)
+            worker(pod, [shard])
+            shard.wait_runner([old, new], timeout_after(3 * START_S))
+        time.sleep(2 * START_S)
+        if key == OLD_KEY:
+            old.leave()
+        shard.wait_runner([new if key == OLD_KEY else old], timeout_after(START_S))
+    assert shard.overlaps() == []
+
+
+@pytest.mark.slow
+def test_a_survivor_keeps_its_jobs_when_the_replacement_of_its_only_peer_has_a_stale_key(cluster, site):
+    survivor, lost, replacement, _ = site.pods
+    site.start([survivor, lost], NEW_KEY)
+    site.wait_runners([survivor, lost])
+    lost.kill()
+    cluster.wait_failed([lost], [survivor])
+    site.wait_runners([survivor])
+    site.start([replacement], OLD_KEY, has_jobs=False)
+    time.sleep(2 * START_S)
+    assert not survivor.log_lines("Running no jobs")
+    site.wait_runners([survivor])
+
+
+@pytest.mark.slow
 def test_a_member_that_missed_a_rotation_stops_its_jobs_and_fails_its_liveness_probe(cluster, site):
     *others, missed = pods = site.pods[:3]
     site.start(others, OLD_KEY, has_jobs=False)

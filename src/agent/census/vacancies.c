@@ -16,7 +16,8 @@
 
 struct place {
     uint64_t group, age;
-    uint64_t tenure; /* since this agent first saw it alive, whether or not it has been away since */
+    uint64_t
+        tenure; /* since this agent first saw it alive, whether or not it has been away since */
     struct span name;
     enum member_status status;
     uint32_t vacancy;

@@ -3,7 +3,10 @@
 
 #include "serf_message.h"
 
-/* A claim alone is no evidence, because a newcomer can make one before it is first refused. */
+/* A newcomer can make a claim before it is first refused, but has given it up by this age. */
+#define CLAIMANT_AGE_MIN_NS (10 * NANOSECONDS_PER_S)
+
+/* A job that is not sticky has no incumbent, so its claim is all the evidence there is. */
 void job_key_conflict_note_member(struct local_jobs *jobs, const struct member_view *member)
 {
     struct tag_reader tags;
@@ -14,8 +17,21 @@ void job_key_conflict_note_member(struct local_jobs *jobs, const struct member_v
         if (!span_starts_with(key, JOB_TAG_PREFIX))
             continue;
         const struct job_state state = job_state_parse(value);
-        jobs->has_seen_runner |= state.is_incumbent || state.has_started;
+        jobs->has_seen_runner |=
+            state.is_incumbent || state.has_started ||
+            (state.role == JOB_ROLE_RUNNER && member->age >= CLAIMANT_AGE_MIN_NS);
     }
+}
+
+void job_key_conflict_review_members(struct local_jobs *jobs, uint64_t now)
+{
+    struct member_view member;
+    if (jobs->has_seen_runner || now < jobs->claims_review_at ||
+        serf_key_conflict(jobs->serf, &(uint64_t){0}) != KEY_CONFLICT_NEWCOMER)
+        return;
+    jobs->claims_review_at = now + NANOSECONDS_PER_S;
+    for (uint32_t position = 0; serf_next_member(jobs->serf, &position, &member);)
+        job_key_conflict_note_member(jobs, &member);
 }
 
 /* A newcomer that has met a runner is on the right side, and a stray pod must not hold it up. */

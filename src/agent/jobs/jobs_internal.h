@@ -119,9 +119,10 @@ struct local_jobs {
     bool is_drained; /* the local member is in maintenance */
 
     struct cut_off cut_off;
-    uint64_t round_at;    /* its next round; UINT64_MAX until the cluster has a job */
-    bool has_seen_runner; /* of any job, in this member's cluster */
-    bool has_wrong_key;   /* as of the last step */
+    uint64_t round_at;         /* its next round; UINT64_MAX until the cluster has a job */
+    bool has_seen_runner;      /* of any job, in this member's cluster */
+    uint64_t claims_review_at; /* the earliest time of the next search for one */
+    bool has_wrong_key;        /* as of the last step */
     enum job_reason quarantine_reason;
 
     uint64_t stepped_at;   /* 0 if there was no job after the last step */
@@ -147,6 +148,8 @@ void local_job_log(const struct local_job *job, enum log_level level, const char
 
 /* Call for every member that has changed. */
 void job_key_conflict_note_member(struct local_jobs *jobs, const struct member_view *member);
+/* Call this often. It finds the members that have become old enough without a change. */
+void job_key_conflict_review_members(struct local_jobs *jobs, uint64_t now);
 /* Returns whether this member must leave all jobs to members that have another key. */
 bool jobs_have_wrong_key(const struct local_jobs *jobs);
 /* Updates `has_wrong_key`. */

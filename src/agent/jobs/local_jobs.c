@@ -275,6 +275,7 @@ void local_jobs_follow_members(struct local_jobs *jobs, uint64_t now)
         job_key_conflict_note_member(jobs, &member);
         jobs->is_stale = true;
     }
+    job_key_conflict_review_members(jobs, now);
     if (jobs->joined_at == 0 || jobs->count > 0)
         follow_list_state(jobs, now);
 }
