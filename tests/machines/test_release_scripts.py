@@ -121,6 +121,10 @@ def test_only_a_machine_that_powers_off_in_its_turn_is_skipped(machines, web, ac
         second.power_off()
         second.boot()
     assert (done.returncode == 0, "Skipped: web-2" in done.stdout) == (is_scale_in, is_scale_in), done.stdout
+    if is_scale_in:  # The machine is back after all, and stays out of discovery until it has the release.
+        set_script(second, "systemctl restart web")
+        second.wait("sudo serf status -all | grep 'missed a deploy'")
+        second.must("sudo serf deploy -catch-up web")
 
 
 @pytest.mark.parametrize("ending", ["", "trap '' TERM; sleep 8 >/dev/null 2>&1 &"], ids=["plain", "slow child"])
