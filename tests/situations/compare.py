@@ -28,6 +28,9 @@ TOLERANCES = {"lost": Tolerance(0, 1), "extra": Tolerance(0, 1), "failures": Tol
 # cserf sends extra pings to diagnose a faulty network path (src/swim/diagnosis/path_check.h), which Serf does not do.
 # Twelve checks at two pings per second send about this much in 15 s, including the acks.
 PATH_CHECK_KILOBYTES = 75
+# A large datagram also starts a check of its path, which finds MTU black holes. On a healthy path, that takes one large
+# ping and four small ones, with their acks.
+MTU_CHECK_KILOBYTES = 2.4
 # cserf forwards each event at once, while Serf packs a burst into a few datagrams. Among four members, the headers of an
 # event's separate datagrams add about this much.
 UNBATCHED_EVENT_KILOBYTES = 0.6
@@ -105,12 +108,15 @@ class Comparison:
         self.directory, self.title, self.rows = directory, title, rows
         self.runs = 0
 
-    def __call__(self, situation, *arguments, members=4, before=None, runs=2, faulty_paths=False, burst=0, **settings):
+    def __call__(self, situation, *arguments, members=4, before=None, runs=2, faulty_paths=False, mtu_checks=0, burst=0,
+                 **settings):
         """Runs `situation(site, *arguments)`. It starts with `members` members, which on the cserf side run the program
         `before`. `settings` are passed to Site. If only times or bytes are worse, the situation is run up to `runs`
         times, because even a quiet machine can be late once. It fails if every run is worse. `faulty_paths` allows for the
-        traffic of path checks, and `burst` for that of so many events in quick succession."""
-        allowance = (PATH_CHECK_KILOBYTES if faulty_paths else 0) + burst * UNBATCHED_EVENT_KILOBYTES
+        traffic of path checks, `mtu_checks` for so many checks of healthy paths, and `burst` for so many events in quick
+        succession."""
+        allowance = ((PATH_CHECK_KILOBYTES if faulty_paths else 0) + mtu_checks * MTU_CHECK_KILOBYTES
+                     + burst * UNBATCHED_EVENT_KILOBYTES)
         ours, theirs = self._run_once(situation, arguments, members, before, settings)
         worse = worse_cells(ours, theirs, allowance)
         for _ in range(runs - 1):

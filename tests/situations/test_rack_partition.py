@@ -11,4 +11,4 @@ def cut_off(site):
 
 @pytest.mark.slow
 def test_rack_partition(compare):
-    compare(cut_off, members=5)
+    compare(cut_off, members=5, mtu_checks=8)  # Afterward, the missed events are gossiped in large datagrams.
