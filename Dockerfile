@@ -12,8 +12,8 @@
 ARG NATIVE_PLATFORM=linux
 FROM --platform=${BUILDPLATFORM:-$NATIVE_PLATFORM} debian:12-slim AS build
 WORKDIR /source
-COPY tools/install-packages tools/packages.txt tools/
-RUN chmod +x tools/install-packages && tools/install-packages build image
+COPY tools/c-compiler tools/install-packages tools/packages.txt tools/
+RUN chmod +x tools/c-compiler tools/install-packages && tools/install-packages build image
 ARG TARGETARCH
 RUN case ${TARGETARCH:=$(dpkg --print-architecture)} in \
     arm) echo armhf ;; \

@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.13)
+cmake_minimum_required(VERSION 4.4)
 project(web C)
 find_package(cserf REQUIRED)
 add_executable(web web.c)

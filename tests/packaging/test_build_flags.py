@@ -13,10 +13,11 @@ from agents import REPOSITORY
 pytestmark = pytest.mark.slow  # Each test configures a build.
 
 MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.environ['PATH']}")
+CC = os.environ.get("CC", "cc")
 
 
 def output_of(*command, **variables):
-    inherited = {name: value for name, value in os.environ.items() if name not in ("CC", "CFLAGS", "CPPFLAGS")}
+    inherited = {name: value for name, value in os.environ.items() if name not in ("CFLAGS", "CPPFLAGS")}
     done = subprocess.run(command, capture_output=True, text=True, check=False, env={**inherited, **variables})
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
@@ -32,7 +33,7 @@ def fortify_levels(build):
 
 def compiler(directory, name, predefined=""):
     """Returns a compiler that has these defaults, whichever level this system's compiler predefines."""
-    if not shutil.which(name):
+    if not shutil.which(name.split()[0]):
         pytest.skip(f"{name} is not installed: tools/install-packages install-test")
     path = directory / "cc"
     path.write_text(f'#!/bin/sh\nexec {name} -U_FORTIFY_SOURCE {predefined} "$@"\n', "utf-8")
@@ -41,18 +42,28 @@ def compiler(directory, name, predefined=""):
 
 
 @pytest.mark.parametrize("name, predefined, options, levels", [
-    ("clang", "", [], ["3"]),
-    ("gcc", "-D_FORTIFY_SOURCE=2", [], []),
-    ("gcc", "", ["-Dc_args=-Wp,-D_FORTIFY_SOURCE=2"], ["2"]),
-    ("gcc", "", ["-Dbuildtype=debug"], []),
-    ("gcc", "", ["-Dc_args=-O0"], []),
-    ("gcc", "", ["-Db_sanitize=address,undefined"], []),
+    ("clang-22", "", [], ["3"]),
+    (CC, "-D_FORTIFY_SOURCE=2", [], []),
+    (CC, "", ["-Dc_args=-Wp,-D_FORTIFY_SOURCE=2"], ["2"]),
+    (CC, "", ["-Dbuildtype=debug"], []),
+    (CC, "", ["-Dc_args=-O0"], []),
+    (CC, "", ["-Db_sanitize=address,undefined"], []),
 ], ids=["clang", "predefined, as on Ubuntu", "chosen by a packager", "debug build", "CFLAGS=-O0", "sanitizers"])
 def test_fortify_is_added_only_where_it_works_and_is_not_set(tmp_path, name, predefined, options, levels):
     build = tmp_path / "build"
     output_of(MESON, "setup", build, REPOSITORY, "-Dtests=false", *options, CC=compiler(tmp_path, name, predefined))
     assert fortify_levels(build) == levels
     assert "-z,relro,-z,now" in command_for(build, "serf")
+    assert {"-std=gnu23", "-fstack-protector-strong"} <= set(command_for(build, "/packet.c.o").split())
+
+
+def test_an_old_compiler_is_refused_with_the_versions_that_will_do(tmp_path):
+    old = tmp_path / "cc"
+    old.write_text('#!/bin/sh\nexec gcc -w -U__GNUC__ -D__GNUC__=14 "$@"\n', "utf-8")
+    old.chmod(0o755)
+    done = subprocess.run([MESON, "setup", tmp_path / "build", REPOSITORY], capture_output=True, text=True, check=False,
+                          env={**os.environ, "CC": str(old)})
+    assert done.returncode != 0 and "needs GCC 16 or Clang 22, but the compiler is gcc 14." in done.stdout
 
 
 def test_a_parent_project_keeps_its_level_of_fortify(tmp_path):
@@ -60,7 +71,7 @@ def test_a_parent_project_keeps_its_level_of_fortify(tmp_path):
     (tmp_path / "subprojects/cserf").symlink_to(REPOSITORY)
     (tmp_path / "meson.build").write_text(
         "project('web', 'c')\nadd_global_arguments('-D_FORTIFY_SOURCE=2', language: 'c')\nsubproject('cserf')\n", "utf-8")
-    output_of(MESON, "setup", tmp_path / "build", tmp_path, "--buildtype=release", CC=compiler(tmp_path, "gcc"))
+    output_of(MESON, "setup", tmp_path / "build", tmp_path, "--buildtype=release", CC=compiler(tmp_path, CC))
     assert fortify_levels(tmp_path / "build") == ["2"]
 
 

@@ -81,9 +81,9 @@ def test_a_target_installs_every_listed_program_that_its_tests_look_for(target, 
 
 
 def test_make_lint_installs_the_linters_and_make_test_does_not():
-    linters = {"clang-tidy", "clang-format-19", "flake8", "mypy", "shellcheck"}
+    linters = {"clang-tidy-22", "clang-format-22", "flake8", "mypy", "shellcheck"}
     assert linters <= set(packages_of("lint"))
-    assert not {"clang", *linters} & set(packages_of("test"))
+    assert not {"clang-22", *linters} & set(packages_of("test"))
     assert "install-kubernetes" not in commands_of("test")
 
 
@@ -140,6 +140,15 @@ def test_a_system_without_apt_needs_only_the_programs_and_libraries(programs, ot
     assert done.returncode == 1 and "make again: libcares (Debian's libc-ares-dev)\n" in done.stderr
     programs("pkg-config")
     assert install_packages(programs, "build").returncode == 0
+
+
+@pytest.mark.parametrize("is_recent", [False, True])
+def test_clang_is_installed_only_if_the_compiler_is_too_old(programs, is_recent):
+    programs("cc", f"exit {int(not is_recent)}")
+    programs("dpkg-query")
+    programs("apt-get")
+    done = install_packages(programs, "build")
+    assert " meson " in done.stdout and (" clang-22 " in done.stdout) != is_recent
 
 
 def test_the_local_cluster_needs_no_namespace_tools_on_a_system_without_apt(programs):

@@ -163,16 +163,20 @@ def test_make_help_lists_every_target_with_the_everyday_ones_first(tree):
 @pytest.mark.slow
 def test_the_program_compiles_with_musl(tmp_path):
     """It is not linked, because Debian has none of the dependencies for musl. Their headers are copied."""
-    if not shutil.which("musl-gcc") or not (ROOT / "build/compile_commands.json").is_file():
-        pytest.skip("it needs musl-gcc (tools/install-packages install-test) and a build (make)")
     here = Path("/usr/include")
-    machine = here / subprocess.run(["gcc", "-print-multiarch"], capture_output=True, text=True, check=True).stdout.strip()
+    musl = next(here.glob("*-linux-musl*"), None)
+    if not musl or not shutil.which("clang-22") or not (ROOT / "build/compile_commands.json").is_file():
+        pytest.skip("it needs musl and Clang (tools/install-packages install-test), and a build (make)")
+    machine = here / musl.name.replace("musl", "gnu")
     for pattern in ("event2", "ares*", "openssl", "libdeflate.h", "jansson*", "pcre2.h", "linux", "asm*"):
         for path in (*here.glob(pattern), *machine.glob(pattern)):
             if path.is_dir():
                 shutil.copytree(path, tmp_path / path.name, dirs_exist_ok=True)
             else:
                 shutil.copy(path, tmp_path)
+    # Before 1.2.5, musl has a declaration here that contradicts its own libgen.h in C23.
+    (tmp_path / "patched").mkdir()
+    (tmp_path / "patched/string.h").write_bytes((musl / "string.h").read_bytes().replace(b"char *basename();", b""))
     commands = {command["file"]: command for command in json.loads((ROOT / "build/compile_commands.json").read_text("utf-8"))
                 if command["file"].startswith("../src/") and "/tests/" not in command["output"]}
     assert len(commands) > 100
@@ -180,9 +184,9 @@ def test_the_program_compiles_with_musl(tmp_path):
     def errors_of(command):
         words = [word for word in shlex.split(command["command"])
                  if word.startswith(("-I", "-D", "-std")) and not word.startswith("-I/usr") and "MALLINFO" not in word]
-        return subprocess.run(["musl-gcc", "-fsyntax-only", "-Werror=implicit-function-declaration", *words,
-                               "-idirafter", tmp_path, command["file"]], cwd=command["directory"], capture_output=True,
-                              text=True, check=False).stderr
+        return subprocess.run(["clang-22", "-fsyntax-only", "-nostdlibinc", "-isystem", tmp_path / "patched", "-isystem", musl,
+                               *words, "-idirafter", tmp_path, command["file"]], cwd=command["directory"],
+                              capture_output=True, text=True, check=False).stderr
     with concurrent.futures.ThreadPoolExecutor(cpus.usable()) as pool:
         assert not [errors for errors in pool.map(errors_of, commands.values()) if "error:" in errors]
 

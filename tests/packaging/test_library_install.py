@@ -108,9 +108,9 @@ def test_each_header_stands_alone(tmp_path, header, language):
     compiler = "c++" if language == "c++11" else "cc"
     suffix = ".cc" if language == "c++11" else ".c"
     if not shutil.which(compiler):
-        compiler = "clang++"
+        compiler = "clang++-22"
     if not shutil.which(compiler):
-        pytest.skip("no C++ compiler is here: apt-get install clang")
+        pytest.skip("no C++ compiler is here: apt-get install clang-22")
     source = tmp_path / f"alone{suffix}"
     source.write_text(f"#include <cserf/{header}>\n#include <cserf/{header}>\n"
                       "int used(void);\nint used(void)\n{\n    return CSERF_VERSION_NUMBER;\n}\n",
@@ -162,8 +162,8 @@ def new_project(directory, build_file, text):
 
 
 def configure_with_cmake(root, directory, text):
-    if not shutil.which("cmake"):
-        pytest.skip("cmake is not installed: tools/install-packages install-test")
+    if not shutil.which("cmake") or [*map(int, re.findall(r"\d+", run("cmake", "--version"))[:2])] < [4, 4]:
+        pytest.skip("CMake 4.4 is not in the PATH")
     prefix = next(root.rglob("include/cserf")).parent.parent
     new_project(directory, "CMakeLists.txt", text)
     return subprocess.run(["cmake", "-S", directory, "-B", directory / "build", f"-DCMAKE_PREFIX_PATH={prefix}"],
@@ -182,7 +182,7 @@ def test_the_documented_cmake_project_builds(root, pkg_config, tmp_path, target)
 
 @pytest.mark.parametrize("version", ["0.999", "1.0", "0.1...<0.3"])
 def test_cmake_rejects_an_incompatible_version(root, tmp_path, version):
-    done = configure_with_cmake(root, tmp_path / "web", "cmake_minimum_required(VERSION 3.19)\nproject(web C)\n"
+    done = configure_with_cmake(root, tmp_path / "web", "cmake_minimum_required(VERSION 4.4)\nproject(web C)\n"
                                 f"find_package(cserf {version} REQUIRED)\n")
     assert done.returncode != 0 and "compatible" in done.stderr
 

@@ -36,9 +36,10 @@ class System:
         self.bin.mkdir()
         for name in BASIC_PROGRAMS:
             (self.bin / name).symlink_to(shutil.which(name))
+        self.add("cc")
         write_script(self.tree / "tools/install-packages", 'echo "installing $*"; exit 1')
         for name in ("Makefile", "meson.build", "tools/check-system", "tools/build-release", "tools/make-in-container",
-                     "tools/quietly"):
+                     "tools/quietly", "tools/c-compiler"):
             shutil.copy(ROOT / name, self.tree / name)
 
     def add(self, name, script=""):
@@ -147,10 +148,33 @@ def test_a_distribution_with_old_libraries_needs_newer_ones_first(system):
     assert system.advice("up") is None
 
 
+@pytest.mark.parametrize("os_release, apt, advice", [
+    (UBUNTU, True, "docker compose up"), (FEDORA, False, "docker compose up"), ("ID=debian\n", True, None)])
+def test_an_old_compiler_stops_make_unless_apt_has_a_recent_one(system, os_release, apt, advice):
+    system.become(os_release, apt)
+    system.add("cc", "exit 1")
+    assert system.advice("up") == advice
+    assert ("needs GCC 16 or Clang 22" in system.run("make", "up").stderr) == bool(advice)
+
+
+@pytest.mark.parametrize("recent, arguments, chosen", [
+    (["cc", "clang-22"], [], ""), (["gcc-16", "clang-22"], [], "gcc-16"), (["clang-22"], [], "clang-22"),
+    (["cc", "clang-22"], ["CC=clang-22"], "clang-22")])
+def test_make_builds_with_the_first_recent_compiler_unless_one_is_named(system, recent, arguments, chosen):
+    write_script(system.tree / "tools/install-packages", "")
+    system.add("cc", "exit 1")
+    for name in recent:
+        system.add(name)
+    system.add("meson", 'echo "CC=$CC"')
+    system.add("ninja")
+    assert system.run("make", *arguments).stdout == f"CC={chosen}\n"
+
+
 def test_without_apt_only_the_targets_for_artifacts_stop(system):
     system.become(FEDORA, apt=False)
     assert [system.advice(target) for target in ("build", "up", "check")] == [None] * 3
     assert system.advice("deb") == "tools/make-in-container deb"
+    system.add("cc", '[ "$1" != -static ]')
     assert system.advice("release") == "docker build --target binary --output dist ."
     system.add("cc")
     assert system.advice("release") is None
@@ -249,6 +273,7 @@ def test_a_cross_link_finds_the_c_library_of_the_sysroot_first(system, target, t
     write_script(system.tree / "tools/debian-sources", "")
     system.add("paste")
     system.add("mmdebstrap", 'mkdir "$6"')
+    system.add(f"{triplet}-gcc", "echo /runtime/libgcc.a")
     done = system.run("tools/make-sysroot", target)
     assert done.returncode == 0, done.stderr
     sysroot = system.tree / f"build/sysroot-{target}"
@@ -284,7 +309,8 @@ def static_build(tmp_path_factory):
     python = directory / "python3"
     python.symlink_to(sys.executable)
     (directory / "crash.c").write_text("__attribute__((constructor)) static void crash(void) { __builtin_trap(); }\n", "utf-8")
-    write_script(directory / "cc", f'case "$*" in *pack-relative-relocs*) set -- "$@" {directory}/crash.c ;; esac\nexec cc "$@"')
+    write_script(directory / "cc", f'case "$*" in *pack-relative-relocs*) set -- "$@" {directory}/crash.c ;; esac\n'
+                                   f'exec {os.environ.get("CC", "cc")} "$@"')
     done = subprocess.run([python, meson, "setup", directory / "build", ROOT, "-Dstatic_executable=true", "-Dtests=false"],
                           capture_output=True, text=True, check=False, env={**os.environ, "CC": str(directory / "cc")})
     assert done.returncode == 0, done.stdout + done.stderr

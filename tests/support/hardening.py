@@ -31,7 +31,7 @@ def check_hardened(binary, symbols):
     if "clang version" in strings:
         pytest.skip("only GCC records its flags in the debug symbols")
     assert re.search(r"__v?snprintf_chk", strings), "_FORTIFY_SOURCE had no effect"
-    commands = re.findall(r"GNU C11 .*-ffp-contract=off.*", strings)
+    commands = re.findall(r"GNU C23 .*-ffp-contract=off.*", strings)
     assert commands
     for command in commands:
         assert {"-fstack-protector-strong", "-fstack-clash-protection"} <= set(command.split())

@@ -35,8 +35,8 @@ def test_every_field_of_a_gossip_message_is_in_a_seed():
 
 @pytest.mark.slow
 def test_undefined_behavior_fails_the_run_and_its_input_is_saved(tmp_path):
-    if not shutil.which("clang"):
-        pytest.skip("clang is not installed: tools/install-packages fuzz")
+    if not shutil.which("clang-22"):
+        pytest.skip("clang-22 is not installed: tools/install-packages fuzz")
     for name, text in PROJECT.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text, "utf-8")

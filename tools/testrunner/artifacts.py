@@ -77,7 +77,7 @@ def dist() -> Tally:
 
 
 def cross_compiled(architecture: str, compiler: str) -> Tally:
-    return make(architecture, ["tools/build-release", architecture], (compiler, "mmdebstrap"))
+    return make(architecture, ["tools/build-release", architecture], (compiler, "clang-22", "mmdebstrap"))
 
 
 ARTIFACTS: dict[str, Callable[[], Tally]] = {
