@@ -232,7 +232,7 @@ static uint32_t number_of(const char *text)
 
 int main(int count, char **words)
 {
-    struct calls calls = {0};
+    struct calls calls = {};
     if (count != 6)
         die("usage: rpc_calls HOST PORT stats|members|events COUNT WAITING");
     calls.count = number_of(words[4]);

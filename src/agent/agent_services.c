@@ -88,7 +88,7 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
                                          .has_fast_failover = settings->failover_time > 0,
                                          .release_state = release_state,
                                          .addresses = current_addresses};
-    SCOPED(service_catalog_fini) struct service_catalog catalog = {0};
+    SCOPED(service_catalog_fini) struct service_catalog catalog = {};
     service_notices(settings, config_notice_to_log, agent->log);
     if (!service_catalog_load(&catalog, settings, error))
         return NULL;

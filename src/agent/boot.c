@@ -124,7 +124,7 @@ static bool may_be_directory(const char *path)
 
 bool boot_arguments_make(struct boot_arguments *arguments, int argc, char **argv)
 {
-    *arguments = (struct boot_arguments){0};
+    *arguments = (struct boot_arguments){};
     arguments->words =
         calloc((size_t)argc + BOOT_ADDED_ARGUMENTS_MAX + 1, sizeof(*arguments->words));
     if (!arguments->words)
@@ -150,7 +150,7 @@ void boot_arguments_fini(struct boot_arguments *arguments)
 {
     free(arguments->words);
     free(arguments->address);
-    *arguments = (struct boot_arguments){0};
+    *arguments = (struct boot_arguments){};
 }
 
 /* --- startup --- */

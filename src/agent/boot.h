@@ -4,8 +4,6 @@
 #ifndef AGENT_BOOT_H
 #define AGENT_BOOT_H
 
-#include <stdbool.h>
-
 /* Returns whether the arguments ask for the agent rather than another command, such as "keygen".
  * `run IMAGE -node x`, `run IMAGE agent -node x` and `run IMAGE serf agent -node x` all do. Removes
  * a leading "serf" and "agent" from the arguments. */

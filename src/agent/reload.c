@@ -120,7 +120,7 @@ static void report_keys_that_need_restart(const struct reload_targets *targets,
 static bool apply(const struct reload_targets *targets, struct agent_config *fresh,
                   struct buffer *error)
 {
-    SCOPED(text_map_fini) struct text_map tags = {0};
+    SCOPED(text_map_fini) struct text_map tags = {};
     if (!validate(fresh, error))
         return false;
     SCOPED(free_unused_checks)

@@ -4,7 +4,6 @@
 
 #include "buffer.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { DURATION_TEXT_SIZE = 32 };
@@ -19,7 +18,7 @@ bool duration_parse(const char *text, int64_t *nanoseconds);
 const char *duration_text(int64_t nanoseconds, char *text);
 
 /* Like duration_text, with a temporary that lives until the end of the enclosing block. */
-#define DURATION_TEXT(nanoseconds) duration_text(nanoseconds, (char[DURATION_TEXT_SIZE]){0})
+#define DURATION_TEXT(nanoseconds) duration_text(nanoseconds, (char[DURATION_TEXT_SIZE]){})
 
 /* Returns whether the setting `name` is within its range or is 0, which means off or the default.
  * Otherwise, appends the reason to `error`. */

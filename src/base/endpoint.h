@@ -43,7 +43,7 @@ const char *endpoint_text(const struct endpoint *endpoint, char *text);
 
 /* Like the two functions above, with a temporary that lives until the end of the enclosing
  * block. */
-#define ADDRESS_TEXT(endpoint)  endpoint_address_text(endpoint, (char[ADDRESS_TEXT_SIZE]){0})
-#define ENDPOINT_TEXT(endpoint) endpoint_text(endpoint, (char[ENDPOINT_TEXT_SIZE]){0})
+#define ADDRESS_TEXT(endpoint)  endpoint_address_text(endpoint, (char[ADDRESS_TEXT_SIZE]){})
+#define ENDPOINT_TEXT(endpoint) endpoint_text(endpoint, (char[ENDPOINT_TEXT_SIZE]){})
 
 #endif

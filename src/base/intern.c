@@ -43,7 +43,7 @@ void intern_fini(struct intern_pool *pool)
     assert(pool->index.count == 0);
     hash_index_fini(&pool->index);
     free(pool->atoms);
-    *pool = (struct intern_pool){0};
+    *pool = (struct intern_pool){};
 }
 
 static bool reserve_slot(struct intern_pool *pool)

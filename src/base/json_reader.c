@@ -545,7 +545,7 @@ void json_document_fini(struct json_document *document)
         document->blocks = block->previous;
         free(block);
     }
-    *document = (struct json_document){0};
+    *document = (struct json_document){};
 }
 
 static bool has_nul(struct span text)

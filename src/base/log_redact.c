@@ -2,6 +2,8 @@
  * the next space or quote. */
 #include "log_redact.h"
 
+#include <assert.h>
+
 /* Returns the length of the longest prefix of `text` that contains none of `delimiters`. */
 static size_t length_before(struct span text, const char *delimiters)
 {
@@ -66,6 +68,7 @@ struct span log_redact_urls(struct span text, struct buffer *storage)
 {
     struct span previous = SPAN_EMPTY;
     for (struct span userinfo; (userinfo = first_userinfo(text)).size > 0; previous = userinfo) {
+        assert(text.data);
         size_t before = (size_t)(userinfo.data - text.data);
         append_masked(storage, span_make(text.data, before), previous);
         text = span_from(text, before);

@@ -19,7 +19,7 @@ static uint32_t home_of(const struct number_map *map, uint32_t key)
 void number_map_fini(struct number_map *map)
 {
     free(map->entries);
-    *map = (struct number_map){0};
+    *map = (struct number_map){};
 }
 
 static uint32_t bucket_of(const struct number_map *map, uint32_t key)

@@ -3,7 +3,6 @@
 #ifndef BASE_NUMBER_MAP_H
 #define BASE_NUMBER_MAP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct number_map_entry {

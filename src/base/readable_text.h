@@ -21,6 +21,6 @@ enum { READABLE_TEXT_SIZE = 4 * 512 + 1 }; /* holds 512 bytes even if all of the
 const char *readable_text(struct span text, char out[READABLE_TEXT_SIZE]);
 
 /* For a name in a formatted message, with a temporary that lives until the end of the enclosing block. */
-#define READABLE_TEXT(text) readable_text(text, (char[READABLE_TEXT_SIZE]){0})
+#define READABLE_TEXT(text) readable_text(text, (char[READABLE_TEXT_SIZE]){})
 
 #endif

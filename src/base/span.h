@@ -3,7 +3,6 @@
 #ifndef BASE_SPAN_H
 #define BASE_SPAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

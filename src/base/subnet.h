@@ -35,6 +35,6 @@ bool subnet_contains(const struct subnet *subnet, const struct endpoint *address
 /* Formats the subnet without its host bits, as "10.1.0.0/24". `text` must have SUBNET_TEXT_SIZE
  * bytes, and is returned. */
 const char *subnet_text(const struct subnet *subnet, char *text);
-#define SUBNET_TEXT(subnet) subnet_text(subnet, (char[SUBNET_TEXT_SIZE]){0})
+#define SUBNET_TEXT(subnet) subnet_text(subnet, (char[SUBNET_TEXT_SIZE]){})
 
 #endif

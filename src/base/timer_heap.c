@@ -6,13 +6,13 @@
 
 void timer_heap_init(struct timer_heap *heap)
 {
-    *heap = (struct timer_heap){0};
+    *heap = (struct timer_heap){};
 }
 
 void timer_heap_fini(struct timer_heap *heap)
 {
     free(heap->timers);
-    *heap = (struct timer_heap){0};
+    *heap = (struct timer_heap){};
 }
 
 bool timer_heap_reserve(struct timer_heap *heap, uint32_t more)

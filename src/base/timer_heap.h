@@ -7,7 +7,6 @@
 #ifndef BASE_TIMER_HEAP_H
 #define BASE_TIMER_HEAP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TIMER_NEVER UINT64_MAX

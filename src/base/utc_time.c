@@ -3,7 +3,7 @@
 
 time_t utc_time_parse(const char *text)
 {
-    struct tm parts = {0};
+    struct tm parts = {};
     const char *end = text ? strptime(text, UTC_TIME_FORMAT, &parts) : NULL;
     return end && *end == '\0' ? timegm(&parts) : 0;
 }

@@ -8,8 +8,6 @@
 #include "error_code.h"
 #include "span.h"
 
-#include <stdbool.h>
-
 /* Prints "serf: " and the formatted text as a line on standard error, with control characters
  * escaped. Standard output is flushed first, so that the hint comes last on a terminal. */
 void advise(const char *format, ...) __attribute__((format(printf, 1, 2)));

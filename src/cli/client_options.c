@@ -351,7 +351,7 @@ static void advise_about_tag(const struct text_list *tags, size_t index)
 bool client_append_tags(const struct client_options *options, const struct text_list *tags,
                         struct buffer *out)
 {
-    SCOPED(text_map_fini) struct text_map map = {0};
+    SCOPED(text_map_fini) struct text_map map = {};
     struct span key, value;
     if (tags->count > CLI_TAGS_MAX) {
         fprintf(error_stream(options), "Error: more than %d tags\n", CLI_TAGS_MAX);

@@ -25,8 +25,8 @@ bool client_read_section(struct rpc_client *client, const char *name, struct pai
                          struct buffer *error)
 {
     struct span answer;
-    SCOPED(pair_list_fini) struct pair_list sections = {0};
-    *values = (struct pair_list){0};
+    SCOPED(pair_list_fini) struct pair_list sections = {};
+    *values = (struct pair_list){};
     if (!rpc_client_call(client, RPC_STATS, NULL, RPC_ANSWER_TIMEOUT_NS, &answer, error) ||
         !pair_list_read(&sections, answer, true, error))
         return false;

@@ -11,7 +11,6 @@
 #include "text_output.h"
 #include "words.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -50,7 +49,7 @@ static bool is_check_option(const char *word)
 
 static struct request read_request(int argc, char **argv)
 {
-    struct request request = {0};
+    struct request request = {};
     for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
         const char *word = argv[i];
         if (is_help_flag(word))

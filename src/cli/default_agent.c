@@ -23,7 +23,7 @@ bool default_agent_is_set_up(void)
 
 bool default_agent_skips_port(void)
 {
-    struct stat state = {0}; /* its owner is the agent's user */
+    struct stat state = {}; /* its owner is the agent's user */
     struct endpoint port;
     uid_t owner;
     bool has_access = stat(STATE_DIRECTORY "/.", &state) == 0 || geteuid() == 0;

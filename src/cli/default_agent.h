@@ -7,8 +7,6 @@
 
 #include "setup_paths.h"
 
-#include <stdbool.h>
-
 #define AGENT_ADDRESS "unix:" STATE_DIRECTORY "/rpc.sock"
 
 /* Returns whether `serf setup` has configured this machine's agent, or the user has written the same

@@ -65,7 +65,7 @@ bool event_reports_read(struct event_reports *reports, struct span response, str
 void event_reports_fini(struct event_reports *reports)
 {
     free(reports->items);
-    *reports = (struct event_reports){0};
+    *reports = (struct event_reports){};
 }
 
 size_t event_reports_count_problems(const struct event_reports *reports)

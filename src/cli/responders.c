@@ -75,7 +75,7 @@ bool responders_fetch(struct responders *responders, struct rpc_client *client,
     const struct rpc_members_filtered alive = {.status = span_text("alive"),
                                                .tags = span_make(empty_map, sizeof empty_map)};
     struct span answer;
-    *responders = (struct responders){0};
+    *responders = (struct responders){};
     if (rpc_client_call(client, RPC_STREAM, &departures, timeout, NULL, error) &&
         rpc_client_call(client, RPC_MEMBERS_FILTERED, &alive, timeout, &answer, error) &&
         member_list_read(&responders->list, answer, error) &&
@@ -89,7 +89,7 @@ void responders_fini(struct responders *responders)
 {
     member_list_fini(&responders->list);
     free(responders->states);
-    *responders = (struct responders){0};
+    *responders = (struct responders){};
 }
 
 void responders_mark(struct responders *responders, struct span name, enum responder_state state)

@@ -47,7 +47,7 @@ void cut_off_next_round(struct cut_off *state, struct remote_members remote, uin
         end_calls(state, remote);
     else if (state->calls.witness)
         end_test(state, now);
-    state->accepted = (struct cut_off_calls){0};
+    state->accepted = (struct cut_off_calls){};
     bool needs_witness = state->is_cut_off || state->silent_rounds > 0;
     state->calls.members =
         state->witness_credit > 0 && (has_doubt(state, remote, now) || needs_witness);

@@ -15,7 +15,6 @@
 
 #include "time_units.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define CUT_OFF_ROUND_NS  (750 * NANOSECONDS_PER_MS) /* also the timeout of a call */

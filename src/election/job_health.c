@@ -4,7 +4,7 @@
 void job_health_running(struct job_health *health, uint64_t run_time)
 {
     if (run_time >= JOB_STABLE_NS)
-        *health = (struct job_health){0};
+        *health = (struct job_health){};
     else if (run_time >= JOB_RECOVERY_NS && run_time >= 2 * health->last_run)
         health->is_failing = false;
 }
@@ -19,7 +19,7 @@ static uint64_t next_stand_aside(uint64_t last)
 void job_health_exited(struct job_health *health, bool failed, uint64_t run_time, uint64_t now)
 {
     if (!failed || run_time >= JOB_STABLE_NS)
-        *health = (struct job_health){0};
+        *health = (struct job_health){};
     if (!failed)
         return;
     health->last_run = run_time;

@@ -8,7 +8,6 @@
 
 #include "time_units.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { JOB_FAILURES_MAX = 3 }; /* in a row, after which the job counts as failing */

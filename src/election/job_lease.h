@@ -14,8 +14,6 @@
 
 #include "lease_request.h"
 
-#include <stdbool.h>
-
 #define JOB_LEASE_VALID_NS (5 * NANOSECONDS_PER_S)
 /* For a request to the agent that is in progress when the lease expires. */
 #define JOB_LEASE_SLACK_NS NANOSECONDS_PER_S

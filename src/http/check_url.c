@@ -102,7 +102,7 @@ static bool parse_address(struct span text, struct check_url *url, struct buffer
 
 bool check_url_parse(struct span text, struct check_url *url, struct buffer *error)
 {
-    *url = (struct check_url){0};
+    *url = (struct check_url){};
     text = span_trim(text, spaces);
     if (!parse_scheme(&text, url, error))
         return false;

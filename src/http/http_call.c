@@ -255,7 +255,7 @@ static void forget_unless_listed(struct endpoint *last, const struct endpoint *e
     for (size_t i = 0; i < count; i++)
         if (endpoint_equal(last, &endpoints[i]))
             return;
-    *last = (struct endpoint){0};
+    *last = (struct endpoint){};
 }
 
 static void on_resolved(void *context, const struct endpoint *endpoints, size_t count,

@@ -73,7 +73,7 @@ static bool may_be_http(struct span bytes)
 static enum http_parse_result parse(struct span bytes, bool any_method,
                                     struct http_request *request)
 {
-    *request = (struct http_request){0};
+    *request = (struct http_request){};
     if (!may_be_http(bytes))
         return refuse(request, 400);
     size_t size = head_size(bytes);
@@ -126,7 +126,7 @@ static bool take_byte(struct http_head_reader *reader, uint8_t byte)
 enum http_parse_result http_head_read(struct http_head_reader *reader, struct span bytes,
                                       struct http_request *request)
 {
-    *request = (struct http_request){0};
+    *request = (struct http_request){};
     reader->kept.maximum = HTTP_HEAD_SIZE_MAX;
     if (reader->size == 0 && !may_be_http(bytes))
         return refuse(request, 400);

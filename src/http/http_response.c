@@ -300,7 +300,7 @@ void http_response_end(struct http_response *response)
 /* Parses the only date format that a server may send (RFC 9110, 5.6.7). */
 static bool parse_date(const char *text, int64_t *seconds)
 {
-    struct tm parts = {0};
+    struct tm parts = {};
     const char *end = strptime(text, "%a, %d %b %Y %T GMT", &parts);
     if (!end || *end != '\0')
         return false;

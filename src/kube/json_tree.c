@@ -86,7 +86,7 @@ static json_t *copy_value(const struct json_value *value)
 
 json_t *json_tree_parse(struct span text)
 {
-    SCOPED(json_document_fini) struct json_document document = {0};
+    SCOPED(json_document_fini) struct json_document document = {};
     if (!json_read(&document, text, NULL, IGNORED_ERROR) || document.end < text.size)
         return NULL;
     return copy_value(document.root);

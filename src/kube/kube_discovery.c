@@ -218,7 +218,7 @@ static void end_list(struct entry *entry)
         entry->cached = entry->found;
     else
         kube_addresses_fini(&entry->found);
-    entry->found = (struct kube_addresses){0};
+    entry->found = (struct kube_addresses){};
     buffer_reset(&entry->continue_token);
 #ifdef __GLIBC__
     malloc_trim(0); /* the pages may have taken megabytes of the heap */

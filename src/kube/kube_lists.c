@@ -30,7 +30,7 @@ static const char *const used_keys[] = {
 void kube_addresses_fini(struct kube_addresses *addresses)
 {
     free(addresses->endpoints);
-    *addresses = (struct kube_addresses){0};
+    *addresses = (struct kube_addresses){};
 }
 
 /* Adds an address unless it is invalid or a duplicate. The search is bounded by KUBE_ADDRESSES_MAX.
@@ -194,7 +194,7 @@ static bool read_page(enum kube_list list, const struct json_value *page,
 bool kube_read_list(enum kube_list list, struct span page, struct kube_addresses *addresses,
                     struct buffer *more, struct buffer *error)
 {
-    SCOPED(json_document_fini) struct json_document document = {0};
+    SCOPED(json_document_fini) struct json_document document = {};
     if (json_read_only(&document, page, used_keys) && document.end == page.size)
         return read_page(list, document.root, addresses, more, error);
     if (document.out_of_memory)

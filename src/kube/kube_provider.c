@@ -162,7 +162,7 @@ static bool apply_settings(struct kube_provider *provider, struct span rest, str
 
 bool kube_provider_parse(struct kube_provider *provider, struct span settings, struct buffer *error)
 {
-    *provider = (struct kube_provider){0};
+    *provider = (struct kube_provider){};
     if (settings.size > KUBE_SETTINGS_SIZE_MAX)
         return buffer_refuse(error, "more than %d bytes of settings", KUBE_SETTINGS_SIZE_MAX);
     bool good = apply_settings(provider, settings, error);
@@ -184,5 +184,5 @@ void kube_provider_fini(struct kube_provider *provider)
     free(provider->label_selector);
     free(provider->field_selector);
     free(provider->service);
-    *provider = (struct kube_provider){0};
+    *provider = (struct kube_provider){};
 }

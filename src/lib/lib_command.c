@@ -31,7 +31,7 @@ static struct pending_command end_command(struct pending_command *wait)
     struct pending_command to = *wait;
     pending_command_free(wait);
     if (member->freed || member->submitting)
-        to = (struct pending_command){0};
+        to = (struct pending_command){};
     member->submitting = false;
     return to;
 }

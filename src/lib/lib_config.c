@@ -232,7 +232,7 @@ static bool set_endpoint(struct cserf_config *config, struct endpoint *place, st
                          const char *what, const char *text, uint16_t port)
 {
     *place = (struct endpoint){.port = port};
-    *subnet = (struct subnet){0};
+    *subnet = (struct subnet){};
     if (!text)
         return true;
     errno = 0;

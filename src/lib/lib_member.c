@@ -78,7 +78,7 @@ static enum cserf_code start_node(struct cserf_member *member, const struct cser
                                   struct buffer *reason)
 {
     enum cserf_code code = CSERF_INVALID;
-    struct node_config node = {0};
+    struct node_config node = {};
     char host[HOST_NAME_SIZE] = "", bind[ADDRESS_TEXT_SIZE] = "";
     BUFFER(meta, META_SIZE_MAX);
     if (!config->name)
@@ -331,7 +331,7 @@ enum cserf_list_state cserf_member_list_state(const struct cserf_member *member)
 
 void cserf_member_stats(const struct cserf_member *member, struct cserf_stats *stats)
 {
-    struct serf_stats from = {0};
+    struct serf_stats from = {};
     size_t size = stats->size < sizeof *stats ? stats->size : sizeof *stats;
     if (member->node)
         serf_stats(node_serf(member->node), &from);

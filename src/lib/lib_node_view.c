@@ -9,7 +9,7 @@ enum { VIEW_TEXT_MAX = 1024 * 1024 };
 
 void node_view_init(struct node_view *view)
 {
-    *view = (struct node_view){0};
+    *view = (struct node_view){};
     buffer_init(&view->text, VIEW_TEXT_MAX);
 }
 

@@ -98,7 +98,7 @@ enum cserf_code cserf_rpc_join(struct cserf_rpc *rpc, const char *const *address
                                bool replay, unsigned *contacted, struct cserf_error *error)
 {
     struct span answer = SPAN_EMPTY;
-    struct rpc_join_response response = {0};
+    struct rpc_join_response response = {};
     enum cserf_code code = rpc_enter(rpc, error);
     if (code != CSERF_OK)
         return code;
@@ -250,7 +250,7 @@ static enum cserf_code decode_key_report(struct span answer, cserf_key_report_ca
                                          void *context, struct cserf_error *error)
 {
     struct rpc_key_response response;
-    struct pair_list keys = {0}, messages = {0};
+    struct pair_list keys = {}, messages = {};
     if (!rpc_read(answer, &rpc_key_response_structure, &response))
         return rpc_malformed(error);
     BUFFER(reason, 1024);

@@ -19,7 +19,7 @@ const struct cserf_node *node_view_from_rpc_member(struct node_view *view,
     const uint8_t versions[VERSIONS_SIZE] = {member->protocol_min, member->protocol_max,
                                              member->protocol_cur, member->delegate_min,
                                              member->delegate_max, member->delegate_cur};
-    struct endpoint endpoint = {0};
+    struct endpoint endpoint = {};
     struct rpc_walker walker;
     struct span key, value;
     endpoint_from_bytes(&endpoint, member->addr, member->port);
@@ -120,7 +120,7 @@ static void take_line(struct cserf_rpc *rpc, const struct subscription *to, stru
 static void take_answer(struct cserf_rpc *rpc, struct subscription *to, struct span body)
 {
     struct rpc_query_record record;
-    struct cserf_answer answer = {0};
+    struct cserf_answer answer = {};
     if (!rpc_read(body, &rpc_query_record_structure, &record))
         return;
     buffer_reset(&rpc->text);

@@ -25,7 +25,7 @@ bool instance_is_outdated_with(const struct stamped_instance *instance,
 bool instance_is_outdated(const struct stamped_instance *instance,
                           const struct stamped_instance *peers, size_t count)
 {
-    struct outdating_evidence evidence = {0};
+    struct outdating_evidence evidence = {};
     for (size_t i = 0; i < count; i++)
         if (instance_is_outdated_with(instance, &peers[i], &evidence))
             return true;
@@ -113,9 +113,9 @@ static bool parse_stamp(struct span digits, uint64_t *stamp)
 
 struct stamp_tag stamp_tag_parse(struct span value)
 {
-    struct stamp_tag tag = {0};
+    struct stamp_tag tag = {};
     if (!parse_stamp(take_field(&value, ":"), &tag.stamp))
-        return (struct stamp_tag){0};
+        return (struct stamp_tag){};
     while (value.size > 0) {
         struct span digits, version, field = take_field(&value, ":");
         uint64_t kept;
@@ -150,7 +150,7 @@ static bool is_key_of(struct span key, const char *prefix, struct span service)
 struct published_release published_release_of(const struct member_health *member,
                                               struct span service)
 {
-    struct published_release release = {0};
+    struct published_release release = {};
     struct tag_reader tags = member->tags;
     struct span key, value;
     while (tag_reader_next(&tags, &key, &value)) {

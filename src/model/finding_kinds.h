@@ -5,8 +5,6 @@
 #ifndef WIRE_FINDING_KINDS_H
 #define WIRE_FINDING_KINDS_H
 
-#include <stdbool.h>
-
 enum finding_kind {
     FINDING_CUT_OFF, /* this agent is on the smaller side of a network partition, or isolated */
     FINDING_FAILED_TOGETHER,

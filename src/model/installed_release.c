@@ -3,7 +3,7 @@
 
 struct deploy_mark deploy_mark_make(uint64_t stamp, struct span version)
 {
-    struct deploy_mark mark = {0};
+    struct deploy_mark mark = {};
     if (stamp == 0 || stamp > DEPLOY_STAMP_MAX)
         return mark;
     release_version_copy(mark.version, version);
@@ -36,7 +36,7 @@ void installed_release_erase(struct installed_release *release)
 struct installed_release installed_release_of_start(const struct turn_request *start,
                                                     struct span payload)
 {
-    struct installed_release next = {0};
+    struct installed_release next = {};
     if (!start->deploy || !release_version_is_valid(payload))
         return next;
     release_version_copy(next.version, payload);
@@ -68,7 +68,7 @@ bool installed_release_conclude(struct installed_release *release, const struct 
         span_equal_text(poll->version, release->version))
         release->mark = deploy_mark_make(poll->stamp, poll->version);
     else if (is_own && poll->incomplete && !installed_release_is_complete(release))
-        release->mark = (struct deploy_mark){0};
+        release->mark = (struct deploy_mark){};
     else if (is_own && poll->obsolete > release->obsolete && poll->obsolete < release->stamp)
         release->obsolete = poll->obsolete;
     else

@@ -36,7 +36,7 @@
 #define MISSING_RUNNERS_SECTION "missing_runners"
 #define MISSING_RUNNERS_ANY_JOB "*" /* the key for those that the agent could not record by job */
 
-#define CUT_OFF_TEXT   "this node is cut off from the other nodes and from the Kubernetes API server"
+#define CUT_OFF_TEXT "this node is cut off from the other nodes and from the Kubernetes API server"
 #define WRONG_KEY_TEXT "other members of this cluster use another encryption key"
 
 enum {

@@ -96,10 +96,10 @@ static void read_certificate(struct proxy_report *report, struct span line)
 void proxy_report_update(struct proxy_report *report, struct span text, uint64_t now)
 {
     const struct proxy_report previous = *report;
-    *report = (struct proxy_report){0};
+    *report = (struct proxy_report){};
     for (struct span line; take_line(&text, &line);) {
         struct span kind = take_field(&line, " ");
-        struct proxy_server server = {0};
+        struct proxy_server server = {};
         report->is_empty |= span_equal_text(kind, "empty");
         report->is_stale |= span_equal_text(kind, "stale");
         if (span_equal_text(kind, "unsaved"))

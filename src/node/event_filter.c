@@ -59,7 +59,7 @@ enum event_filters_status event_filters_read(struct event_filters *filters, stru
         *unknown = span_make(list.data + start, end - start);
         if (!event_filter_read(&filters->items[i], *unknown)) {
             free(filters->items);
-            *filters = (struct event_filters){0};
+            *filters = (struct event_filters){};
             return EVENT_FILTERS_UNKNOWN;
         }
         start = end + 1;

@@ -58,7 +58,7 @@ static void close_all_on_exec(void)
         return;
     /* That needs Linux 5.11. The directory is read without opendir, which allocates. */
     int directory = open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    _Alignas(struct dirent64) char entries[4096];
+    alignas(struct dirent64) char entries[4096];
     for (ssize_t size;
          directory >= 0 && (size = getdents64(directory, (void *)entries, sizeof entries)) > 0;)
         for (ssize_t offset = 0; offset < size;) {
@@ -91,8 +91,8 @@ static void reset_signals(void)
 }
 
 /* Executes the program. If that fails, writes errno to `report` and exits. */
-__attribute__((noinline)) static _Noreturn void execute(const struct child_program *program,
-                                                        int input, int output, int report)
+[[gnu::noinline, noreturn]] static void execute(const struct child_program *program, int input,
+                                                int output, int report)
 {
     if (setpgid(0, 0) == 0 && dup2(input, STDIN_FILENO) >= 0 && dup2(output, STDOUT_FILENO) >= 0 &&
         dup2(output, STDERR_FILENO) >= 0) {
@@ -144,10 +144,10 @@ static bool open_pipe(int ends[2], int nonblocking)
 
 /* Returns the child's PID, or -1 with errno. It is a function of its own so that no variable of the
  * caller is live in a frame that the child runs in. */
-__attribute__((noinline)) static pid_t fork_and_execute(const struct child_program *program,
-                                                        int input, int output, int report)
+[[gnu::noinline]] static pid_t fork_and_execute(const struct child_program *program, int input,
+                                                int output, int report)
 {
-    pid_t pid = vfork(); /* NOLINT(clang-analyzer-security.insecureAPI.vfork) */
+    pid_t pid = vfork(); /* NOLINT(*.vfork,bugprone-unsafe-functions) */
     if (pid == 0)
         execute(program, input, output, report); /* NOLINT(clang-analyzer-unix.Vfork) */
     return pid;

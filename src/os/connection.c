@@ -104,7 +104,7 @@ void connection_free(struct connection *c)
     if (!c || c->freed)
         return;
     c->freed = true;
-    c->callbacks = (struct connection_callbacks){0};
+    c->callbacks = (struct connection_callbacks){};
     linger_remove(c);
     loop_task_cancel(&c->flush);
     loop_task_cancel(&c->on_free);
@@ -232,7 +232,7 @@ void connection_close(struct connection *c, uint64_t timeout)
         return;
     }
     enter(c);
-    c->callbacks = (struct connection_callbacks){0};
+    c->callbacks = (struct connection_callbacks){};
     if (c->state == ACCEPTED)
         c->state = OPEN;
     c->reading = true;

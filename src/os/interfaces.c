@@ -374,7 +374,7 @@ static bool read_default_interface(char interface[IF_NAMESIZE])
 
 static uint8_t mask_length(const struct sockaddr *mask, uint8_t address_size)
 {
-    union socket_address bits = {0};
+    union socket_address bits = {};
     if (!mask)
         return (uint8_t)(address_size * 8);
     memcpy(&bits, mask, address_size == 4 ? sizeof bits.v4 : sizeof bits.v6);
@@ -388,7 +388,7 @@ static uint8_t mask_length(const struct sockaddr *mask, uint8_t address_size)
 
 static bool read_entry(struct interface_address *entry, const struct ifaddrs *from)
 {
-    union socket_address address = {0};
+    union socket_address address = {};
     if (!from->ifa_addr ||
         (from->ifa_addr->sa_family != AF_INET && from->ifa_addr->sa_family != AF_INET6))
         return false;
@@ -436,7 +436,7 @@ bool interface_table_read(struct interface_table *table, struct buffer *error)
 {
     struct ifaddrs *list = NULL;
     char default_interface[IF_NAMESIZE] = "";
-    *table = (struct interface_table){0};
+    *table = (struct interface_table){};
     if (getifaddrs(&list) != 0)
         return buffer_refuse(error, "%s", system_error_text(errno));
     size_t count = 0;
@@ -461,5 +461,5 @@ bool interface_table_read(struct interface_table *table, struct buffer *error)
 void interface_table_fini(struct interface_table *table)
 {
     free(table->addresses);
-    *table = (struct interface_table){0};
+    *table = (struct interface_table){};
 }

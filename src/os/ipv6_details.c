@@ -32,7 +32,7 @@ static bool read_attribute(struct span attributes, uint16_t type, void *out, siz
 static void read_address(struct interface_table *table, struct span body)
 {
     struct ifaddrmsg header;
-    struct ifa_cacheinfo times = {0};
+    struct ifa_cacheinfo times = {};
     struct endpoint address = {.address_size = 16};
     char interface[IF_NAMESIZE];
     /* A kernel without IPv6 answers with the addresses of the other families. */

@@ -85,7 +85,7 @@ static bool accept_one(struct listener *listener)
 {
     union socket_address address;
     socklen_t size = sizeof address;
-    struct endpoint remote = {0};
+    struct endpoint remote = {};
     int descriptor =
         accept4(listener->descriptor, &address.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (descriptor < 0) {
@@ -196,7 +196,7 @@ struct listener *listener_adopt_unix(struct loop *loop, int descriptor,
     }
     listener->descriptor = descriptor;
     listener->file = *file;
-    *file = (struct unix_socket_file){0};
+    *file = (struct unix_socket_file){};
     if (attach(listener, error))
         return listener;
     listener_free(listener);

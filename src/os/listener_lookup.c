@@ -31,7 +31,7 @@ static int ask(int descriptor, uint16_t flags, const struct inet_diag_req_v2 *bo
             struct inet_diag_msg socket;
             int error; /* of NLMSG_ERROR and NLMSG_DONE */
         };
-    } reply = {0};
+    } reply = {};
     if (send(descriptor, &request, sizeof request, 0) < 0 ||
         recv(descriptor, &reply, sizeof reply, 0) < 0)
         return errno;
@@ -48,7 +48,7 @@ int listener_lookup_open(int *descriptor)
      * that selects no state tells the two apart. */
     const struct inet_diag_req_v2 nothing = {.sdiag_family = AF_INET,
                                              .sdiag_protocol = IPPROTO_TCP};
-    int error = ask(opened, NLM_F_REQUEST | NLM_F_DUMP, &nothing, &(struct inet_diag_msg){0});
+    int error = ask(opened, NLM_F_REQUEST | NLM_F_DUMP, &nothing, &(struct inet_diag_msg){});
     if (error == 0)
         *descriptor = opened;
     else
@@ -75,14 +75,14 @@ static int look_up(int descriptor, const struct endpoint *address, bool *listeni
 
 int listener_lookup(int descriptor, const struct endpoint *address, bool *listening)
 {
-    return look_up(descriptor, address, listening, &(struct inet_diag_msg){0});
+    return look_up(descriptor, address, listening, &(struct inet_diag_msg){});
 }
 
 bool tcp_socket_lookup(int descriptor, const struct endpoint *local, const struct endpoint *remote,
                        struct tcp_socket *found)
 {
     enum { LOOPBACK_INDEX = 1 }; /* matches a socket that is bound to that device, or to none */
-    struct inet_diag_msg reply = {0};
+    struct inet_diag_msg reply = {};
     struct inet_diag_req_v2 request = {
         .sdiag_family = local->address_size == 16 ? AF_INET6 : AF_INET,
         .sdiag_protocol = IPPROTO_TCP,
@@ -112,7 +112,7 @@ static bool look_up_once(const struct endpoint *address, struct inet_diag_msg *f
 
 bool listener_lookup_owner(const struct endpoint *address, uid_t *owner)
 {
-    struct inet_diag_msg found = {0};
+    struct inet_diag_msg found = {};
     if (!look_up_once(address, &found))
         return false;
     *owner = found.idiag_uid;
@@ -121,7 +121,7 @@ bool listener_lookup_owner(const struct endpoint *address, uid_t *owner)
 
 uint64_t listener_lookup_id(const struct endpoint *address)
 {
-    struct inet_diag_msg found = {0};
+    struct inet_diag_msg found = {};
     /* For a listener, these two fields are the length of the accept queue and its limit. */
     if (!look_up_once(address, &found) || found.idiag_rqueue > found.idiag_wqueue)
         return 0;

@@ -86,7 +86,7 @@ static bool update_epoll(const struct loop *loop, int operation, int descriptor,
 {
     if (loop->disowned) /* the set is the parent's */
         return false;
-    struct epoll_event event = {0};
+    struct epoll_event event = {};
     event.data.fd = descriptor;
     event.events = (wanted & LOOP_READ ? EPOLLIN : 0u) | (wanted & LOOP_WRITE ? EPOLLOUT : 0u);
     return epoll_ctl(loop->epoll, operation, descriptor, &event) == 0;
@@ -192,7 +192,7 @@ static void set_wake(struct loop *loop, uint64_t deadline)
     if (deadline == loop->wake_deadline)
         return;
     loop->wake_deadline = deadline;
-    struct itimerspec when = {0}; /* zero disarms the timerfd */
+    struct itimerspec when = {}; /* zero disarms the timerfd */
     if (deadline != TIMER_NEVER) {
         uint64_t due = deadline > 0 ? deadline : 1;
         when.it_value.tv_sec = (time_t)(due / NANOSECONDS_PER_S);

@@ -287,7 +287,7 @@ struct arrival {
 
 static struct arrival read_arrival(struct msghdr *header)
 {
-    struct arrival arrival = {0};
+    struct arrival arrival = {};
     for (struct cmsghdr *part = CMSG_FIRSTHDR(header); part; part = CMSG_NXTHDR(header, part)) {
         if (part->cmsg_level == IPPROTO_IP && part->cmsg_type == IP_PKTINFO) {
             struct in_pktinfo info;
@@ -313,7 +313,7 @@ static bool receive_one(struct multicast_socket *sock)
         char bytes[256];
         struct cmsghdr aligned;
     } control;
-    struct multicast_peer from = {0};
+    struct multicast_peer from = {};
     struct iovec part = {bytes, sizeof bytes};
     struct msghdr header = {.msg_name = &from.address,
                             .msg_namelen = sizeof from.address,

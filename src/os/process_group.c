@@ -58,8 +58,8 @@ static void reset_signals(void)
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-static _Noreturn void execute(const struct process_group_options *options, pid_t parent,
-                              int lifeline, int input)
+[[noreturn]] static void execute(const struct process_group_options *options, pid_t parent,
+                                 int lifeline, int input)
 {
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);

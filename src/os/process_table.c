@@ -88,7 +88,7 @@ enum { LINE_SIZE_MAX = 512, LINK_SIZE_MAX = 64 };
 static void table_text(char *text, size_t size, int family, const struct endpoint *endpoint)
 {
     union socket_address address;
-    uint32_t words[4] = {0};
+    uint32_t words[4] = {};
     size_t count = family == AF_INET ? 1 : 4, used = 0;
     socket_address_make(&address, family, endpoint);
     if (family == AF_INET)

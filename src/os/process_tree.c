@@ -79,7 +79,7 @@ static void add_children(const struct processes *all, pid_t parent, struct proce
  * unrelated processes. */
 static void find_descendants(struct processes *found)
 {
-    SCOPED(processes_fini) struct processes all = {0};
+    SCOPED(processes_fini) struct processes all = {};
     char self[16] = "";
     if (readlink("/proc/self", self, sizeof self - 1) < 0 || strtol(self, NULL, 10) != getpid() ||
         !process_visit_all(collect, &all) || all.count == 0)
@@ -161,7 +161,7 @@ static bool has_children(struct process_tree *tree)
 
 static void scan(struct process_tree *tree)
 {
-    SCOPED(processes_fini) struct processes descendants = {0};
+    SCOPED(processes_fini) struct processes descendants = {};
     find_descendants(&descendants);
     update_lifelines(tree, &descendants);
     tree->descendant_wants_terminal = false;
@@ -271,7 +271,7 @@ static enum group_state state_of(const struct processes *descendants, pid_t grou
 /* Sends SIGTERM to the groups whose turn has come. Returns whether others are still waiting. */
 static bool terminate_outermost(struct process_tree *tree)
 {
-    SCOPED(processes_fini) struct processes descendants = {0};
+    SCOPED(processes_fini) struct processes descendants = {};
     struct tree_stop *stop = &tree->stop;
     bool is_first_scan = stop->terminated.count == 0, has_waiting = false;
     find_descendants(&descendants);
@@ -307,7 +307,7 @@ static void continue_stop(struct process_tree *tree)
 
 static void kill_all(struct process_tree *tree)
 {
-    SCOPED(processes_fini) struct processes descendants = {0};
+    SCOPED(processes_fini) struct processes descendants = {};
     find_descendants(&descendants);
     note_survivor(tree, &descendants);
     signal_group(tree, &descendants, tree->command.id, SIGKILL);
@@ -327,7 +327,7 @@ static bool wait_until_gone(struct process_tree *tree, uint64_t deadline)
         untie_group(tree, 0);
     free(tree->stop.attached.ids);
     free(tree->stop.terminated.ids);
-    tree->stop = (struct tree_stop){0};
+    tree->stop = (struct tree_stop){};
     process_group_release(&tree->command);
     return true;
 }

@@ -37,7 +37,7 @@ static int wait_status(const siginfo_t *info)
 /* Returns whether a child selected by `which` and `pid` has exited, without reaping it. */
 static bool has_ended(idtype_t which, pid_t pid, siginfo_t *info)
 {
-    *info = (siginfo_t){0};
+    *info = (siginfo_t){};
     return waitid(which, (id_t)pid, info, WEXITED | WNOHANG | WNOWAIT) == 0 && info->si_pid > 0;
 }
 

@@ -298,7 +298,7 @@ static void on_addresses(void *context, int status, int timeouts, struct ares_ad
     if (lookup) {
         for (struct ares_addrinfo_node *node = result ? result->nodes : NULL; node;
              node = node->ai_next) {
-            union socket_address address = {0};
+            union socket_address address = {};
             struct endpoint endpoint;
             if (node->ai_addrlen > sizeof address)
                 continue;

@@ -67,7 +67,7 @@ static uint32_t interface_of(const struct resolver_settings *settings,
 static int connect_socket(ares_socket_t descriptor, const struct sockaddr *to, ares_socklen_t size,
                           void *context)
 {
-    union socket_address address = {0};
+    union socket_address address = {};
     if (to->sa_family != AF_INET6 || size > sizeof address)
         return connect(descriptor, to, size);
     memcpy(&address, to, size);
@@ -110,7 +110,7 @@ struct ares_watch {
 /* c-ares does not tell which server has answered, but it connects each socket to one. */
 static void note_server(struct resolver_context *context, int descriptor)
 {
-    union socket_address address = {0};
+    union socket_address address = {};
     socklen_t size = sizeof address;
     if (getpeername(descriptor, &address.any, &size) == 0)
         context->last_server = find_server(&context->channel->settings, &address);
@@ -201,7 +201,7 @@ static int set_servers(struct resolver_context *context)
 {
     struct resolver_channel *channel = context->channel;
     const struct resolver_settings *settings = &channel->settings;
-    struct ares_addr_port_node nodes[RESOLVER_SERVERS_MAX] = {0};
+    struct ares_addr_port_node nodes[RESOLVER_SERVERS_MAX] = {};
     set_sockets(context->ares, &channel->settings);
     if (channel->config.servers)
         return ares_set_servers_ports_csv(context->ares, channel->config.servers);

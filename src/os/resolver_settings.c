@@ -23,7 +23,7 @@ static bool read_server(struct resolver_server *server, struct span word)
     char *zone = strchr(text, '%');
     if (zone)
         *zone++ = '\0';
-    *server = (struct resolver_server){0};
+    *server = (struct resolver_server){};
     if (!endpoint_from_text(&server->endpoint, text, 53))
         return false;
     if (zone)

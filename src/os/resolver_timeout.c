@@ -16,7 +16,7 @@
 
 uint64_t resolver_next_timeout(struct ares_channeldata *channel)
 {
-    struct timeval limit = {.tv_sec = 1}, wait = {0};
+    struct timeval limit = {.tv_sec = 1}, wait = {};
     const struct timeval *next = ares_timeout(channel, &limit, &wait);
     return (uint64_t)next->tv_sec * NANOSECONDS_PER_S +
            (uint64_t)next->tv_usec * NANOSECONDS_PER_US;

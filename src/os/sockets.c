@@ -112,7 +112,7 @@ static bool is_claimed(const struct endpoint *address)
 static bool may_bind_privileged_ports(void)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {};
     return syscall(SYS_capget, &header, sets) != 0 ||
            (sets[0].effective & 1u << CAP_NET_BIND_SERVICE) != 0;
 }
@@ -147,9 +147,9 @@ bool bound_socket_check(const struct endpoint *address, struct buffer *error)
 
 struct endpoint bound_socket_endpoint(int descriptor)
 {
-    union socket_address address = {0};
+    union socket_address address = {};
     socklen_t size = sizeof address;
-    struct endpoint endpoint = {0};
+    struct endpoint endpoint = {};
     if (getsockname(descriptor, &address.any, &size) == 0)
         socket_address_read(&endpoint, &address);
     return endpoint;

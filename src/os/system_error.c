@@ -11,7 +11,7 @@ const char *system_error_text(int error_number)
 {
     /* The alignment matches that of the section that follows in memory. It works around the mold
      * linker, which write-protects the pages from this variable's address on. */
-    static _Thread_local _Alignas(16) char text[128];
+    static thread_local alignas(16) char text[128];
     snprintf(text, sizeof text, "%s", strerror(error_number));
     if (!isupper((unsigned char)text[1]))
         text[0] = (char)tolower((unsigned char)text[0]);

@@ -23,7 +23,7 @@ static bool kernel_remembers_owners(int lookup, const struct endpoint *host)
 {
     struct endpoint server = *host;
     union socket_address address;
-    struct tcp_socket queued = {0};
+    struct tcp_socket queued = {};
     int family = AF_UNSPEC;
     server.port = 0;
     int listener = bound_socket_open(SOCK_STREAM, &server, &family, IGNORED_ERROR);

@@ -36,7 +36,7 @@ enum {
 
 /* The ancillary data that names a datagram's local address, as IP_PKTINFO or IPV6_PKTINFO. */
 struct packet_info {
-    _Alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+    alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(struct in6_pktinfo))];
 };
 
 struct receiver {

@@ -234,7 +234,7 @@ bool unix_socket_check(const char *path, struct buffer *error)
 int unix_socket_listen(const char *path, int backlog, struct unix_socket_file *file,
                        struct buffer *error)
 {
-    *file = (struct unix_socket_file){0};
+    *file = (struct unix_socket_file){};
     if (!fits(path, error))
         return -1;
     int lock = lock_directory(path);
@@ -251,5 +251,5 @@ void unix_socket_remove(struct unix_socket_file *file)
         status.st_ino == file->inode)
         unlink(file->path);
     free(file->path);
-    *file = (struct unix_socket_file){0};
+    *file = (struct unix_socket_file){};
 }

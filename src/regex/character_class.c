@@ -113,7 +113,7 @@ void class_draft_fini(struct class_draft *draft)
     free(draft->ranges.items);
     free(draft->folded.items);
     buffer_fini(&draft->properties);
-    *draft = (struct class_draft){0};
+    *draft = (struct class_draft){};
 }
 
 static void append_range(struct class_draft *draft, struct code_ranges *ranges,
@@ -188,7 +188,7 @@ void character_classes_fini(struct character_classes *classes)
     }
     free(classes->items);
     pcre2_match_data_free(classes->match_data);
-    *classes = (struct character_classes){0};
+    *classes = (struct character_classes){};
 }
 
 /* Compiles the draft's properties and folded ranges. Returns NULL, or why that failed. */
@@ -233,7 +233,7 @@ const char *character_classes_add(struct character_classes *classes, struct clas
         pcre2_code_free(added.code);
         return "out of memory";
     }
-    draft->ranges = (struct code_ranges){0};
+    draft->ranges = (struct code_ranges){};
     return NULL;
 }
 

@@ -45,7 +45,7 @@ void nfa_fini(struct nfa *nfa)
     free(nfa->states);
     free(nfa->scratch);
     character_classes_fini(&nfa->classes);
-    *nfa = (struct nfa){0};
+    *nfa = (struct nfa){};
 }
 
 /* --- building --- */

@@ -627,7 +627,7 @@ static const char *read_element(struct parser *parser)
 const char *re2_compile(struct span pattern, struct nfa *nfa)
 {
     assert(nfa->count == 0 && !nfa->error);
-    SCOPED(class_draft_fini) struct class_draft class = {0};
+    SCOPED(class_draft_fini) struct class_draft class = {};
     struct parser parser = {.rest = pattern, .nfa = nfa, .class = &class};
     while (parser.rest.size > 0) {
         const char *reason = read_element(&parser);

@@ -37,7 +37,7 @@ void member_list_fini(struct member_list *list)
 {
     free(list->members);
     buffer_fini(&list->answer);
-    *list = (struct member_list){0};
+    *list = (struct member_list){};
 }
 
 static int compare_name(const void *name, const void *member)

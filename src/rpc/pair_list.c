@@ -28,7 +28,7 @@ bool pair_list_read(struct pair_list *list, struct span value, bool nested, stru
 {
     struct rpc_walker walker;
     struct pair pair;
-    *list = (struct pair_list){0};
+    *list = (struct pair_list){};
     bool good = rpc_map_open(&walker, value), allocated = true;
     while (good && allocated &&
            (nested ? next_nested(&walker, &pair) : rpc_map_next(&walker, &pair.key, &pair.value)))
@@ -46,5 +46,5 @@ bool pair_list_read(struct pair_list *list, struct span value, bool nested, stru
 void pair_list_fini(struct pair_list *list)
 {
     free(list->pairs);
-    *list = (struct pair_list){0};
+    *list = (struct pair_list){};
 }

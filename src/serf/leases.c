@@ -74,7 +74,7 @@ static struct lease_vote *add_vote(struct serf *serf)
     if (!votes)
         return NULL;
     leases->votes = votes;
-    votes[leases->vote_count] = (struct lease_vote){0};
+    votes[leases->vote_count] = (struct lease_vote){};
     return &votes[leases->vote_count++];
 }
 

@@ -14,7 +14,7 @@ enum { INITIAL_CAPACITY = 8 };
 void name_counts_fini(struct name_counts *counts)
 {
     free(counts->names);
-    *counts = (struct name_counts){0};
+    *counts = (struct name_counts){};
 }
 
 static uint32_t hash_of(struct span name)

@@ -99,7 +99,7 @@ static uint64_t age_known_to_sender(const struct serf *serf, struct span request
 struct leave_selection old_leaves_select(const struct serf *serf,
                                          const struct swim_state_request *request)
 {
-    struct leave_selection selection = {0};
+    struct leave_selection selection = {};
     if (!serf->exchange.has_met || !serf_uses(serf, SERF_MECHANISM_LEAVE_HORIZON))
         return selection;
     if (request->is_routine) {

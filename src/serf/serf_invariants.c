@@ -10,7 +10,7 @@
 static void check_members(const struct serf *serf)
 {
     const struct member_table *table = &serf->core.table;
-    uint32_t by_status[STATUS_FAILED + 1] = {0}, total = 0;
+    uint32_t by_status[STATUS_FAILED + 1] = {}, total = 0;
     for (uint32_t member = 0; member < table->slot_count; member++) {
         const struct member_record *record = member_at(table, member);
         if (!record->identity)

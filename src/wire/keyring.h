@@ -63,7 +63,7 @@ bool key_list_next(struct span *list, struct span *key);
  * key of 128 bits or more. Returns `text`, which is "" if memory runs out. */
 const char *key_fingerprint(struct span key, char text[KEY_FINGERPRINT_SIZE]);
 /* Like key_fingerprint, with a temporary that lives until the end of the enclosing block. */
-#define KEY_FINGERPRINT(key) key_fingerprint(key, (char[KEY_FINGERPRINT_SIZE]){0})
+#define KEY_FINGERPRINT(key) key_fingerprint(key, (char[KEY_FINGERPRINT_SIZE]){})
 
 /* Returns the size of `plain_size` bytes after sealing. */
 size_t keyring_sealed_size(uint8_t version, size_t plain_size);

@@ -183,7 +183,7 @@ TEST(fast_series_is_answered_and_keeps_no_other_member_from_asking)
     uint32_t datagrams = 0;
     network->look = count_query;
     network->look_context = &datagrams;
-    uint32_t open[8] = {0}; /* a client that has a few queries in flight */
+    uint32_t open[8] = {}; /* a client that has a few queries in flight */
     for (uint32_t i = 0; i < QUERIES; i++) {
         serf_query_cancel(network->hosts[0].serf, open[i % 8]);
         open[i % 8] = ask(network, 0, "n2");

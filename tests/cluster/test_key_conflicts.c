@@ -69,7 +69,7 @@ static void assert_conflicts_for(uint32_t seconds, const char *expected)
         char found[PODS_MAX + 1] = "";
         for (uint32_t i = 0; expected[i]; i++) {
             const struct serf *serf = network->hosts[i].serf;
-            found[i] = ".NL"[serf ? serf_key_conflict(serf, &(uint64_t){0}) : KEY_CONFLICT_NONE];
+            found[i] = ".NL"[serf ? serf_key_conflict(serf, &(uint64_t){}) : KEY_CONFLICT_NONE];
         }
         assert_string_equal(found, expected);
         network_run(network, SECONDS(1));

@@ -274,7 +274,7 @@ TEST(no_two_members_hold_the_lease_under_one_way_faults_and_restarts)
 {
     uint32_t acquisitions = 0;
     for (uint64_t seed = 1; seed <= 5; seed++) {
-        struct contender contenders[SIZE] = {0};
+        struct contender contenders[SIZE] = {};
         start_cluster(seed, SIZE, 0);
         for (uint32_t step = 0; step < 400; step++) {
             uint32_t victim = (uint32_t)random_below(&network->random, 8 * SIZE);

@@ -266,7 +266,7 @@ TEST_F(removing_the_seed_nodes_ends_the_isolation_after_reaping, begin, end)
     search(host, "10.0.0.2", NULL);
     isolate(host);
     assert_int_equal(state_after(host, 120), MEMBER_LIST_ISOLATED);
-    serf_retry_join(host->serf, network->now, NULL, 0, &(struct retry_join){0});
+    serf_retry_join(host->serf, network->now, NULL, 0, &(struct retry_join){});
     assert_int_equal(state_after(host, 0), MEMBER_LIST_USABLE);
 }
 

@@ -101,7 +101,7 @@ TEST(members_that_return_together_are_not_taken_for_their_earlier_instances)
         for (uint32_t i = 1; i < SIZE; i++) {
             struct span name;
             assert_restarts_seen(&network->hosts[i], 0);
-            assert_true(serf_next_missing_member(network->hosts[i].serf, &(uint32_t){0}, &name));
+            assert_true(serf_next_missing_member(network->hosts[i].serf, &(uint32_t){}, &name));
             assert_true(span_equal_text(name, "n1"));
         }
         network_free(network);

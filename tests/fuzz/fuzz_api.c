@@ -27,7 +27,7 @@ static void assert_is_text(struct span text)
 
 static void decode(const struct api_request *request)
 {
-    SCOPED(api_arguments_fini) struct api_arguments arguments = {0};
+    SCOPED(api_arguments_fini) struct api_arguments arguments = {};
     struct span token;
     if (api_bearer_token(request->authorization, &token))
         assert(token.size < request->authorization.size);
@@ -44,8 +44,8 @@ static void decode(const struct api_request *request)
 /* Returns the size of the request, or 0 if there is no valid one. */
 static size_t check_request(struct span input)
 {
-    SCOPED(api_parser_reset) struct api_parser first = {0};
-    SCOPED(api_parser_reset) struct api_parser second = {0};
+    SCOPED(api_parser_reset) struct api_parser first = {};
+    SCOPED(api_parser_reset) struct api_parser second = {};
     struct api_request whole, pieces;
     enum api_parse_result result = api_request_parse(&first, input, &whole);
     enum api_parse_result result_in_pieces = parse_in_pieces(&second, input, &pieces);

@@ -15,9 +15,9 @@ enum { OUTPUT_SIZE_MAX = 1 << 20 };
 
 static void read_response(struct span body)
 {
-    SCOPED(member_list_fini) struct member_list members = {0};
-    SCOPED(pair_list_fini) struct pair_list tags = {0}, sections = {0};
-    SCOPED(event_reports_fini) struct event_reports reports = {0};
+    SCOPED(member_list_fini) struct member_list members = {};
+    SCOPED(pair_list_fini) struct pair_list tags = {}, sections = {};
+    SCOPED(event_reports_fini) struct event_reports reports = {};
     struct network_coordinate coordinate;
     struct rpc_gap_record gap;
     BUFFER(error, OUTPUT_SIZE_MAX);
@@ -27,8 +27,8 @@ static void read_response(struct span body)
     event_reports_read(&reports, body, &error);
     network_coordinate_read(body, &coordinate);
     rpc_gap_read(body, &gap);
-    rpc_read(body, &turn_request_structure, &(struct turn_request){0});
-    rpc_read(body, &turn_report_structure, &(struct turn_report){0});
+    rpc_read(body, &turn_request_structure, &(struct turn_request){});
+    rpc_read(body, &turn_report_structure, &(struct turn_report){});
 }
 
 static void show_reports(struct span lines)

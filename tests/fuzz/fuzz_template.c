@@ -9,7 +9,7 @@ enum { OUTPUT_SIZE_MAX = 64 * 1024 };
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    SCOPED(member_list_fini) struct member_list members = {0};
+    SCOPED(member_list_fini) struct member_list members = {};
     BUFFER(error, OUTPUT_SIZE_MAX);
     size_t length = strnlen((const char *)data, size);
     struct member_template *template = member_template_new(span_make(data, length), NULL, &error);

@@ -42,7 +42,7 @@ static void job_tag(struct span value)
 
 static void host_header(struct span host)
 {
-    const struct text_list none = {0};
+    const struct text_list none = {};
     host_is_allowed(host, &none, &none);
 }
 

@@ -30,7 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     BUFFER(token, TEXT_SIZE_MAX);
     buffer_append_span(&text, input);
     check_round_trip(buffer_text(&text));
-    join_token_parse_key(input, &(struct join_token){0});
+    join_token_parse_key(input, &(struct join_token){});
     seed_list_parse(&seeds, buffer_text(&text), IGNORED_ERROR);
 
     buffer_append_text(&token, JOIN_TOKEN_PREFIX "1-");

@@ -35,10 +35,12 @@ def clang_tidy_findings(directory, checks, part, parts):
     """Returns what clang-tidy reports for one of `parts` shares of the C files. `checks` modifies .clang-tidy."""
     if not (ROOT / "build/compile_commands.json").is_file():
         pytest.skip("clang-tidy needs to know how files are compiled: make")
-    shutil.copy(ROOT / "build/compile_commands.json", directory)  # `make install` rewrites the original.
+    # `make install` rewrites the original, and Clang does not know this option of GCC.
+    commands = (ROOT / "build/compile_commands.json").read_text("utf-8")
+    (directory / "compile_commands.json").write_text(commands.replace(" -fzero-init-padding-bits=all", ""), "utf-8")
     files = linted(lambda path: path.endswith(".c"))
     assert "src/base/address_text.c" in files
     with concurrent.futures.ThreadPoolExecutor(cpus.usable()) as pool:
-        results = pool.map(lambda path: run("clang-tidy", f"--checks={checks}", "-p", directory, "--quiet", path),
+        results = pool.map(lambda path: run("clang-tidy-22", f"--checks={checks}", "-p", directory, "--quiet", path),
                            files[part::parts])
         return "".join(result.stdout + result.stderr for result in results if result.returncode != 0)

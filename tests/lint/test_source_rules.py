@@ -212,11 +212,11 @@ def test_every_test_directory_has_a_readme():
 
 
 def test_c_files_are_laid_out_by_clang_format():
-    tool = shutil.which("clang-format-19") or shutil.which("clang-format")
+    tool = shutil.which("clang-format-22") or shutil.which("clang-format")
     if not tool:
         pytest.skip("clang-format is not installed: tools/install-packages lint")
-    if "version 19." not in subprocess.run([tool, "--version"], capture_output=True, text=True, check=True).stdout:
-        pytest.skip("the source is formatted with clang-format 19: tools/install-packages lint")
+    if "version 22." not in subprocess.run([tool, "--version"], capture_output=True, text=True, check=True).stdout:
+        pytest.skip("the source is formatted with clang-format 22: tools/install-packages lint")
     files = source_files("src/**/*.[ch]", "tools/sim/*.[ch]", "include/**/*.h", "examples/*.c", "bench/*.[ch]",
                          "tests/**/*.[ch]")
     result = subprocess.run([tool, "--dry-run", "-Werror", *files], capture_output=True, text=True,

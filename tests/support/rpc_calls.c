@@ -104,7 +104,7 @@ static void call(const char *name, const char *const *words)
 
 int main(int argc, char **argv)
 {
-    const char *words[ARGUMENTS_MAX] = {0};
+    const char *words[ARGUMENTS_MAX] = {};
     if (argc < 3 || argc > 3 + ARGUMENTS_MAX)
         return CSERF_INVALID;
     for (int i = 3; i < argc; i++)

@@ -35,7 +35,7 @@ int __wrap_timerfd_settime(int descriptor, int flags, const struct itimerspec *w
 int __wrap_timerfd_settime(int descriptor, int flags, const struct itimerspec *when,
                            struct itimerspec *before)
 {
-    struct itimerspec soon = {0};
+    struct itimerspec soon = {};
     if (when->it_value.tv_sec > 0 || when->it_value.tv_nsec > 0)
         soon.it_value.tv_nsec = 1000000;
     return __real_timerfd_settime(descriptor, flags & ~TFD_TIMER_ABSTIME, &soon, before);

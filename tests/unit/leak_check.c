@@ -9,7 +9,6 @@
 #include <limits.h>
 #include <malloc.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,7 +30,7 @@
 
 /* Heap blocks and bytes currently allocated. */
 static atomic_long live_blocks, live_bytes;
-static _Thread_local _Alignas(16) bool uncounted; /* aligned for mold, as in system_error.c */
+static thread_local alignas(16) bool uncounted; /* aligned for mold, as in system_error.c */
 
 #ifdef SANITIZER_ALLOCATES
 

@@ -5,7 +5,6 @@
 
 #include "unit_test.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -29,7 +29,7 @@ void deliveries_reset(struct deliveries *deliveries, uint32_t member)
     free(received->events);
     free(received->queries);
     free(received->late_events);
-    *received = (struct received){0};
+    *received = (struct received){};
 }
 
 void deliveries_fini(struct deliveries *deliveries)
@@ -103,7 +103,7 @@ void deliveries_record_answer(struct deliveries *deliveries, uint32_t query, uin
 struct coverage deliveries_of_events(const struct deliveries *deliveries,
                                      const uint64_t *running_since)
 {
-    struct coverage coverage = {0};
+    struct coverage coverage = {};
     for (uint32_t i = 0; i < deliveries->member_count; i++) {
         const struct received *received = &deliveries->received[i];
         for (uint32_t event = 0; event < deliveries->event_count; event++) {
@@ -120,7 +120,7 @@ struct coverage deliveries_of_events(const struct deliveries *deliveries,
 struct coverage deliveries_of_answers(const struct deliveries *deliveries,
                                       const uint64_t *running_since)
 {
-    struct coverage coverage = {0};
+    struct coverage coverage = {};
     for (uint32_t i = 0; i < deliveries->query_count; i++) {
         const struct sent_query *query = &deliveries->queries[i];
         if (running_since[query->originator] > query->time)

@@ -449,7 +449,7 @@ void exclusions_check(struct simulation *simulation, const struct machine *machi
     struct observed_machine *observed = &simulation->exclusions->machines[machine->number];
     if (observed->instance != machine->instance) {
         observed->instance = machine->instance;
-        observed->cursor = (struct change_cursor){0};
+        observed->cursor = (struct change_cursor){};
         track_process(simulation, machine->number);
         simulation->exclusions->outage_since = 0;
         for (uint32_t subject = 0; subject < simulation->member_count; subject++) {

@@ -39,7 +39,7 @@ static struct address_doubt doubt_loopback(const struct agent_addresses *address
 {
     remove_local_seeds(seeds, table);
     if (seeds->count == 0)
-        return (struct address_doubt){0};
+        return (struct address_doubt){};
     return (struct address_doubt){
         .kind = ADDRESS_DOUBT_LOOPBACK,
         .address = endpoint_is_loopback(&addresses->bind) ? addresses->bind : addresses->advertise,

@@ -43,7 +43,7 @@ struct evidence {
 static struct evidence collect_evidence(const struct address_watch *watch)
 {
     const struct serf *serf = node_serf(watch->config.node);
-    struct evidence evidence = {0};
+    struct evidence evidence = {};
     struct member_view member;
     for (uint32_t position = 0; serf_next_member(serf, &position, &member);) {
         bool is_alive = member.status == STATUS_ALIVE;
@@ -82,7 +82,7 @@ static bool should_move_to(struct address_watch *watch, const struct evidence *e
         schedule(watch, answer_time - evidence->longest_alive);
         return false;
     }
-    struct seed_addresses seeds = {0};
+    struct seed_addresses seeds = {};
     seed_addresses_collect(&seeds, config->settings, node_serf(config->node));
     for (size_t i = 0; i < seeds.count; i++)
         if (route_leaves_from(&seeds.items[i], alternative))

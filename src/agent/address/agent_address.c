@@ -124,7 +124,7 @@ static bool find_advertise(struct agent_addresses *addresses, const struct agent
 bool agent_addresses_find(struct agent_addresses *addresses, const struct agent_config *config,
                           struct buffer *error)
 {
-    *addresses = (struct agent_addresses){0};
+    *addresses = (struct agent_addresses){};
     return find_bind(addresses, config, error) &&
            (!config->advertise || find_advertise(addresses, config, error));
 }

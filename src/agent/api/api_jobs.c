@@ -232,12 +232,12 @@ bool api_server_holds_tag(const struct api_server *server, struct span key)
 
 struct text_map api_server_refused_tags(const struct api_server *server)
 {
-    return server ? local_jobs_refused_tags(server->jobs) : (struct text_map){0};
+    return server ? local_jobs_refused_tags(server->jobs) : (struct text_map){};
 }
 
 struct text_map api_server_job_warnings(const struct api_server *server)
 {
-    return server ? local_jobs_warnings(server->jobs) : (struct text_map){0};
+    return server ? local_jobs_warnings(server->jobs) : (struct text_map){};
 }
 
 /* --- requests --- */

@@ -212,8 +212,8 @@ static enum api_parse_result refuse_head(struct api_request *request)
 enum api_parse_result api_request_parse(struct api_parser *parser, struct span input,
                                         struct api_request *request)
 {
-    struct framing framing = {0};
-    *request = (struct api_request){0};
+    struct framing framing = {};
+    *request = (struct api_request){};
     enum http_parse_result head = http_request_parse_any_method(input, &request->head);
     if (head != HTTP_READY)
         return head == HTTP_INCOMPLETE ? API_PARSE_NEEDS_HEAD : refuse_head(request);
@@ -239,7 +239,7 @@ enum api_parse_result api_request_parse(struct api_parser *parser, struct span i
 void api_parser_reset(struct api_parser *parser)
 {
     buffer_fini(&parser->chunks);
-    *parser = (struct api_parser){0};
+    *parser = (struct api_parser){};
 }
 
 bool api_bearer_token(struct span authorization, struct span *token)

@@ -94,7 +94,7 @@ static bool selects_peer(const void *selection, const struct member_view *member
 static void run_members(struct api_call *call)
 {
     const struct api_server_config *config = &call->client->server->config;
-    SCOPED(peer_selection_fini) struct peer_selection selection = {0};
+    SCOPED(peer_selection_fini) struct peer_selection selection = {};
     BUFFER(piece, RPC_RESPONSE_SIZE_MAX);
     if (!select_peers(call, &selection))
         return;
@@ -129,10 +129,10 @@ static void run_owner(struct api_call *call)
 {
     const struct api_server_config *config = &call->client->server->config;
     const struct serf *serf = node_serf(config->node);
-    SCOPED(peer_selection_fini) struct peer_selection selection = {0};
+    SCOPED(peer_selection_fini) struct peer_selection selection = {};
     BUFFER(body, RPC_RESPONSE_SIZE_MAX);
     struct json_writer json = json_writer_make(&body, JSON_STYLE_COMPACT);
-    struct member_view owner = {0}, self;
+    struct member_view owner = {}, self;
     if (!select_peers(call, &selection))
         return;
     enum member_list_state state = config->member_list(config->context);

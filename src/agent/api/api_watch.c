@@ -437,7 +437,7 @@ void api_run_watch(struct api_call *call)
     watcher->client = client;
     watcher->peers.pool = &client->server->pool;
     watcher->arguments = call->arguments;
-    call->arguments = (struct api_arguments){0};
+    call->arguments = (struct api_arguments){};
     if (check_event_names(&watcher->arguments, &error) &&
         peer_selection_init(&watcher->selection, &watcher->arguments, NULL, &error)) {
         start(watcher, call->request->last_event_id);

@@ -22,7 +22,7 @@ void event_backlog_fini(struct event_backlog *backlog)
 {
     evict_all(backlog);
     free(backlog->ring);
-    *backlog = (struct event_backlog){0};
+    *backlog = (struct event_backlog){};
 }
 
 void event_backlog_lose(struct event_backlog *backlog)

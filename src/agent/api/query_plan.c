@@ -120,7 +120,7 @@ static bool add_service_filters(struct query_plan *plan, const struct serf *serf
                                 struct buffer *error)
 {
     const struct peer_selection by_service = {.service = plan->selection.service};
-    SCOPED(peer_selection_fini) struct peer_selection by_tags = {0};
+    SCOPED(peer_selection_fini) struct peer_selection by_tags = {};
     if (!list_instances(plan, serf, error))
         return false;
     plan->selects_no_member = plan->instance_count == 0;

@@ -11,7 +11,7 @@ void shared_text_fini(struct shared_text *text)
     while (text->size > 0)
         shared_text_consume(text);
     free(text->pieces);
-    *text = (struct shared_text){0};
+    *text = (struct shared_text){};
 }
 
 static bool append(struct shared_text *text, struct span bytes)

@@ -3,7 +3,6 @@
 #ifndef AGENT_CHECK_STATUS_H
 #define AGENT_CHECK_STATUS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -22,7 +22,7 @@ struct builder {
 
 static uint64_t hash_of_name(struct span name)
 {
-    return siphash(&(struct siphash_key){0}, name);
+    return siphash(&(struct siphash_key){}, name);
 }
 
 static uint64_t hash_of_job(const void *census, uint32_t job)
@@ -89,7 +89,7 @@ static struct job_state read_state(struct span value)
 static bool add_member(struct builder *builder, const struct member_view *member)
 {
     struct tag_reader tags;
-    struct job_state state = {0};
+    struct job_state state = {};
     struct span parsed = SPAN_EMPTY; /* the value that `state` is from */
     if (member->is_replaced || !tag_reader_open(&tags, member->meta))
         return true;
@@ -255,7 +255,7 @@ static bool build(struct builder *builder, const struct job_census *previous,
 bool job_census_take(struct job_census *census, const struct serf *serf,
                      const struct text_list *expected, uint64_t now)
 {
-    struct builder builder = {0};
+    struct builder builder = {};
     hash_index_init(&builder.index, &builder.next, hash_of_job, job_has_name);
     bool complete = build(&builder, census, serf, expected, now);
     hash_index_fini(&builder.index);
@@ -273,5 +273,5 @@ void job_census_fini(struct job_census *census)
     free(census->jobs);
     free(census->expected_names);
     free(census->vacancies);
-    *census = (struct job_census){0};
+    *census = (struct job_census){};
 }

@@ -27,7 +27,7 @@ void member_history_fini(struct member_history *history)
     for (uint32_t i = 0; i < history->count; i++)
         free(history->entries[i].meta);
     free(history->entries);
-    *history = (struct member_history){0};
+    *history = (struct member_history){};
 }
 
 static bool reserve_entry(struct member_history *history)

@@ -378,7 +378,7 @@ void check_spec_fini(struct check_spec *spec)
     buffer_wipe(&spec->request);
     text_list_fini(&spec->secrets);
     tls_trust_free(spec->trust);
-    *spec = (struct check_spec){0};
+    *spec = (struct check_spec){};
 }
 
 bool check_spec_equal(const struct check_spec *a, const struct check_spec *b)

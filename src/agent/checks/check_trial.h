@@ -8,8 +8,6 @@
 
 #include "time_units.h"
 
-#include <stdbool.h>
-
 /* The maximum leaves two seconds of the promised 30 for the last run and its report. */
 #define CHECK_TRIAL_MIN_NS (2 * NANOSECONDS_PER_S)
 #define CHECK_TRIAL_MAX_NS (28 * NANOSECONDS_PER_S)

@@ -37,7 +37,7 @@ static void warn(struct agent_log *log, const struct misplaced_listener *item)
 /* Takes ownership of `seen`. */
 static void adopt(struct listener_audit *audit, struct misplaced_listeners seen)
 {
-    struct misplaced_listeners confirmed = {0};
+    struct misplaced_listeners confirmed = {};
     for (size_t i = 0; i < seen.count; i++) {
         if (!contains(&audit->seen, &seen.items[i]))
             continue;
@@ -65,7 +65,7 @@ struct misplaced_listeners listener_audit_look(struct listener_audit *audit)
     const struct service_catalog *catalog = checks_catalog(checks);
     struct misplaced_listener item = {
         .published = audit->config.addresses(audit->config.context).advertised};
-    struct misplaced_listeners seen = {0};
+    struct misplaced_listeners seen = {};
     for (size_t i = 0; i < catalog->service_count; i++) {
         const struct declared_service *service = &catalog->services[i];
         if (service->port == 0 || service->strict ||

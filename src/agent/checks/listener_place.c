@@ -102,7 +102,7 @@ static bool may_forward_to_loopback(const struct search *search,
 static enum listener_place find_place(struct search *search, const struct service_catalog *catalog,
                                       const char *service)
 {
-    SCOPED(interface_table_fini) struct interface_table table = {0};
+    SCOPED(interface_table_fini) struct interface_table table = {};
     if (has_listener(search, search->published))
         return LISTENER_IN_PLACE;
     try_address(search, &(struct endpoint){.address = {127, 0, 0, 1}, .address_size = 4});
@@ -120,7 +120,7 @@ enum listener_place listener_place_find(const struct service_catalog *catalog, c
                                         struct endpoint published, struct endpoint *actual)
 {
     struct search search = {.published = published};
-    *actual = (struct endpoint){0};
+    *actual = (struct endpoint){};
     if (endpoint_is_any(&published) || endpoint_is_loopback(&published) ||
         listener_lookup_open(&search.descriptor) != 0)
         return LISTENER_IN_PLACE;

@@ -37,7 +37,7 @@ static bool append_check(const struct loader *loader, const char *service, const
         if (strcmp(text_or_empty(catalog->checks[i].service), service) == 0 &&
             strcmp(catalog->checks[i].name, name) == 0)
             return buffer_refuse(loader->error, "another check has this name; rename one");
-    if (!array_append(&catalog->checks, &catalog->check_count, &(struct declared_check){0},
+    if (!array_append(&catalog->checks, &catalog->check_count, &(struct declared_check){},
                       sizeof *catalog->checks))
         return buffer_refuse(loader->error, "out of memory");
     struct declared_check *check = &catalog->checks[catalog->check_count - 1];
@@ -280,7 +280,7 @@ void service_catalog_fini(struct service_catalog *catalog)
     }
     free(catalog->services);
     free(catalog->checks);
-    *catalog = (struct service_catalog){0};
+    *catalog = (struct service_catalog){};
 }
 
 const struct declared_service *service_catalog_find(const struct service_catalog *catalog,

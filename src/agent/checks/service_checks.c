@@ -587,7 +587,7 @@ struct checks *checks_new(const struct checks_config *config, struct service_cat
                               .statuses = calloc(count + 1, sizeof *checks->statuses),
                               .commands = calloc(1, sizeof *checks->commands),
                               .change_due = TIMER_NEVER};
-    *catalog = (struct service_catalog){0};
+    *catalog = (struct service_catalog){};
     bool good = checks->items && checks->statuses && checks->commands &&
                 loop_timer_init(&checks->change_timer, config->loop, on_change_due, checks) &&
                 (!config->watch_ports || watch_ports(checks));
@@ -647,7 +647,7 @@ static void take_over_check(struct checks *fresh, size_t index, struct checks *o
     bool changed = !check_spec_equal(check->spec, spec);
     if (check->spec->port != spec->port ||
         !span_equal(span_text(check->spec->host), span_text(spec->host)))
-        check->last_address = (struct endpoint){0};
+        check->last_address = (struct endpoint){};
     old->items[previous] = NULL;
     free_check(fresh->items[index]);
     *status = old->statuses[previous];

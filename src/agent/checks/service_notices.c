@@ -259,7 +259,7 @@ static void inspect_address(const struct inspection *at, const struct json_value
 {
     const struct json_value *port = spec_field(service, "port");
     const struct json_value *checks = spec_field(service, "checks");
-    struct port_checks seen = {0};
+    struct port_checks seen = {};
     struct check_url url;
     if (service->kind == JSON_IS_STRING && read_url(service, &url))
         seen.port = url.port;

@@ -10,7 +10,7 @@ bool config_address_resolve(const char *text, uint16_t default_port, struct endp
 {
     uint16_t port = 0;
     BUFFER(host, HOST_NAME_SIZE_MAX + 1);
-    *endpoint = (struct endpoint){0};
+    *endpoint = (struct endpoint){};
     bool ok = address_split(text, default_port, &host, &port, error);
     if (ok && host.size > 0)
         ok = resolve_local(buffer_text(&host), port, endpoint, error);

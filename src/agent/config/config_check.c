@@ -117,7 +117,7 @@ static bool check_shell(const struct agent_config *config, const char *key, cons
 
 static bool check_handler_dir(const struct agent_config *config, struct buffer *error)
 {
-    struct text_list handlers = {0};
+    struct text_list handlers = {};
     if (!config->handler_dir)
         return true;
     if (!handler_dir_read(config->handler_dir, &handlers, NULL, NULL, error))

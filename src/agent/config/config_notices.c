@@ -112,8 +112,8 @@ static bool append_script(struct text_list *scripts, const char *handler)
 static void notice_programs(const struct notices *to, const char *key,
                             const struct text_list *handlers)
 {
-    SCOPED(text_list_fini) struct text_list scripts = {0};
-    SCOPED(text_list_fini) struct text_list faults = {0};
+    SCOPED(text_list_fini) struct text_list scripts = {};
+    SCOPED(text_list_fini) struct text_list faults = {};
     bool is_list = handlers == &to->config->event_handlers;
     for (size_t i = 0; i < handlers->count; i++)
         if (!append_script(&scripts, handlers->values[i]))
@@ -134,7 +134,7 @@ static void notice_handler_file(void *context, const char *text)
 /* Only collects warnings. Validation has already read the directory successfully. */
 static void notice_handler_dir(struct notices *to)
 {
-    struct text_list handlers = {0};
+    struct text_list handlers = {};
     if (to->config->handler_dir)
         handler_dir_read(to->config->handler_dir, &handlers, notice_handler_file, to,
                          IGNORED_ERROR);

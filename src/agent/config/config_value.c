@@ -121,7 +121,7 @@ static void set_initial_number(struct agent_config *config, const struct config_
 
 void agent_config_init(struct agent_config *config)
 {
-    *config = (struct agent_config){0};
+    *config = (struct agent_config){};
     for (size_t i = 0; i < config_key_count; i++)
         set_initial_number(config, &config_keys[i]);
 }

@@ -146,7 +146,7 @@ static void run_job(struct loop *loop, const struct text_list *scripts, uint64_t
         background_run(worker);
     if (worker && background_wait(worker, loop_now() + timeout)) {
         *faults = job->faults;
-        job->faults = (struct text_list){0};
+        job->faults = (struct text_list){};
     }
     if (background_free(worker, job_free))
         job_free(job);

@@ -119,7 +119,7 @@ void handler_spec_fini(struct handler_spec *spec)
 {
     free(spec->filters.items);
     free(spec->text);
-    *spec = (struct handler_spec){0};
+    *spec = (struct handler_spec){};
 }
 
 /* --- a directory of handlers --- */

@@ -102,7 +102,7 @@ static void collect_skews(const struct serf *serf, struct clock_skews *skews)
     for (int i = 0; i < PEER_CLOCKS; i++)
         any_skewed |= is_skewed(&samples[i]) && is_recent(samples[i].at, SKEW_AGE_NS);
     for (int i = 0; any_skewed && i < PEER_CLOCKS; i++) {
-        struct member_view member = {0};
+        struct member_view member = {};
         if (!is_recent(samples[i].at, CLOCK_AGE_NS) || !is_trustworthy(&samples[i]))
             continue;
         if (is_sample_current(serf, &samples[i], &member)) {

@@ -57,7 +57,7 @@ static void schedule_clock_check(struct diagnosis *diagnosis)
 static bool is_clock_watcher(const struct diagnosis *diagnosis)
 {
     uint64_t alive = count_alive(diagnosis);
-    uint64_t hash = siphash(&(struct siphash_key){0}, span_text(diagnosis->config.node_name));
+    uint64_t hash = siphash(&(struct siphash_key){}, span_text(diagnosis->config.node_name));
     return alive <= CLOCK_WATCHERS || hash < UINT64_MAX / alive * CLOCK_WATCHERS;
 }
 
@@ -265,7 +265,7 @@ void diagnosis_refresh(struct diagnosis *diagnosis)
 static void record_failures(struct diagnosis *diagnosis, const struct member_view *members,
                             size_t count)
 {
-    struct findings findings = {0};
+    struct findings findings = {};
     if (diagnosis->evaluated > 0) /* otherwise the agent is still starting */
         apply_rules(diagnosis, &findings);
     for (size_t i = 0; i < count; i++) {
@@ -302,7 +302,7 @@ static void record_member_event(struct diagnosis *diagnosis, enum member_event_t
 {
     struct member_history *members = &diagnosis->config.metrics->members;
     struct history_entry entry = {.kind = (enum history_kind)type, .name = member->name};
-    struct local_health local = {0};
+    struct local_health local = {};
     BUFFER(changes, TAG_CHANGES_SIZE_MAX);
     BUFFER(text, TAG_CHANGES_SIZE_MAX);
     struct span before;

@@ -121,7 +121,7 @@ static uint32_t burst_gap(const struct survey *survey, uint32_t size)
 static struct partition newest_partition(const struct survey *survey)
 {
     const struct grouped_member *failed = survey->members.members + survey->alive;
-    struct partition newest = {0};
+    struct partition newest = {};
     for (uint32_t later = survey->failed; later > 0;) {
         struct partition burst = {.lost = 1, .first = failed[--later].since};
         while (later > 0 &&

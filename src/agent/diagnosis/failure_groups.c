@@ -289,7 +289,7 @@ struct spread {
  * `next` to the following tag. */
 static struct spread read_spread(const struct traits *traits, uint32_t *next)
 {
-    struct spread spread = {0};
+    struct spread spread = {};
     struct span key = traits->traits[*next].key;
     for (; *next < traits->count; ++*next) {
         const struct trait *trait = &traits->traits[*next];
@@ -310,7 +310,7 @@ static struct spread read_spread(const struct traits *traits, uint32_t *next)
 static bool group_by_spread(struct failure_group *group, const struct grouped_members *members,
                             const struct traits *traits, size_t ungrouped)
 {
-    struct spread best = {0};
+    struct spread best = {};
     for (uint32_t next = 0; next < traits->count && traits->traits[next].kind == TRAIT_TAG;) {
         struct spread spread = read_spread(traits, &next);
         if (spread.failed >= SPREAD_FAILURES_MIN &&
@@ -417,7 +417,7 @@ static size_t ungrouped_count(const struct grouped_members *members)
 
 static size_t group_by_traits(struct grouped_members *members, struct failure_group *groups)
 {
-    struct traits traits = {0};
+    struct traits traits = {};
     size_t count = 0;
     count_traits(&traits, members, true);
     count_traits(&traits, members, false);

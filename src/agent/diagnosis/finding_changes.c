@@ -59,7 +59,7 @@ static void match_findings(const struct findings *before, const struct findings 
                            const struct finding **origins, bool *continued)
 {
     for (int match = 0; match < MATCHES; match++)
-        for (size_t new = 0; new < after->count; new ++)
+        for (size_t new = 0; new < after->count; new++)
             for (size_t old = 0; old < before->count && !origins[new]; old++)
                 if (!continued[old] &&
                     matches(&before->items[old], &after->items[new], (enum match)match)) {

@@ -95,7 +95,7 @@ void findings_fini(struct findings *findings)
         free(findings->items[i].name_storage);
     }
     free(findings->items);
-    *findings = (struct findings){0};
+    *findings = (struct findings){};
 }
 
 static void write_subject(const struct finding *finding, struct json_writer *json)
@@ -250,7 +250,7 @@ enum brief_rank { OWN_URGENT, FIRST_SHARED_URGENT, OWN_WARNING, SHARED_URGENT, S
 static void select_from_rank(struct brief *brief, const struct findings *findings,
                              struct span reporter, enum brief_rank wanted, bool first_of_kind)
 {
-    size_t seen[FINDING_KINDS] = {0};
+    size_t seen[FINDING_KINDS] = {};
     size_t shared_urgent = 0;
     for (size_t i = 0; i < findings->count; i++) {
         const struct finding *finding = &findings->items[i];

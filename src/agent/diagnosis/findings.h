@@ -14,7 +14,7 @@ struct finding_members {
     uint32_t count; /* may exceed name_count, because only the first few are named */
 };
 
-#define NO_MEMBERS ((struct finding_members){0})
+#define NO_MEMBERS ((struct finding_members){})
 
 enum { FINDING_SUBJECT_SIZE = 128, FINDING_REASON_SIZE = 256 };
 

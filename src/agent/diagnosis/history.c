@@ -136,14 +136,14 @@ static void note_gap(struct log *log, const struct record *record, struct span n
     if (gap->until > log->complete_from)
         log->complete_from = gap->until;
     name = utf8_prefix(name, GAP_NAME_SIZE_MAX);
-    *gap = (struct gap){record->source, record->time + 1, (uint8_t)name.size, {0}};
+    *gap = (struct gap){record->source, record->time + 1, (uint8_t)name.size, {}};
     memcpy(gap->name, name.data, name.size);
 }
 
 /* Drops the oldest entries of the noisy sources, and returns the bytes freed. */
 static size_t drop_noise(struct log *log, size_t needed)
 {
-    struct tally tallies[TALLIES] = {0};
+    struct tally tallies[TALLIES] = {};
     size_t kept = 0, size;
     tally_noisy_sources(log, needed, tallies);
     for (size_t position = 0; position < log->size; position += size) {
@@ -333,7 +333,7 @@ static uint32_t write_gaps(const struct history *history, uint32_t start, int64_
 void history_write_json(const struct history *history, uint32_t start, uint32_t from,
                         int64_t offset, struct json_writer *json)
 {
-    size_t positions[LOGS] = {0};
+    size_t positions[LOGS] = {};
     json_field_time(json, "since", start + offset);
     json_key(json, "history");
     json_begin_array(json);

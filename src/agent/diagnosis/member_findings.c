@@ -47,7 +47,7 @@ void find_refusing_seeds(const struct diagnose_input *input, struct findings *fi
     if (findings->counts[FINDING_ALONE] > 0 ||
         !serf_next_refusing_seed(input->serf, &position, &first, &since))
         return;
-    while (serf_next_refusing_seed(input->serf, &position, &other, &(uint64_t){0}))
+    while (serf_next_refusing_seed(input->serf, &position, &other, &(uint64_t){}))
         others++;
     findings_add(findings, FINDING_SEED_REFUSES, false, unix_time_of(since), NO_MEMBERS,
                  "The seed node at %s %s refusing this agent, so the cluster may be split",
@@ -56,7 +56,7 @@ void find_refusing_seeds(const struct diagnose_input *input, struct findings *fi
 
 void find_missing_members(const struct diagnose_input *input, struct findings *findings)
 {
-    struct name_list missing = {0};
+    struct name_list missing = {};
     struct span name;
     char text[64];
     for (uint32_t position = 0; serf_next_missing_member(input->serf, &position, &name);)
@@ -70,7 +70,7 @@ void find_missing_members(const struct diagnose_input *input, struct findings *f
 
 void find_flapping_members(const struct diagnose_input *input, struct findings *findings)
 {
-    struct name_list flapping = {0};
+    struct name_list flapping = {};
     struct member_view member;
     uint32_t latest = 0;
     char text[64];

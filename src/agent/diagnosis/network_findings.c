@@ -79,7 +79,7 @@ static void find_foreign_seeds(const struct serf *serf, struct findings *finding
     struct foreign_seed seed;
     for (uint32_t position = 0; serf_next_foreign_seed(serf, &position, &seed);)
         findings_add(findings, FINDING_FOREIGN_SEED, false, unix_time_of(seed.since),
-                     (struct finding_members){0},
+                     (struct finding_members){},
                      "An agent outside this cluster answers at the seed address %s instead of %.*s",
                      ENDPOINT_TEXT(&seed.address), SPAN_PRINT(seed.expected));
 }

@@ -32,7 +32,7 @@ static void add_loop(const struct diagnose_input *input, const struct span *memb
 void find_restart_loops(const struct diagnose_input *input, struct findings *findings)
 {
     const struct member_history *history = input->member_history;
-    struct name_list looping = {0};
+    struct name_list looping = {};
     struct member_view member;
     uint32_t first = UINT32_MAX;
     bool any = false;

@@ -57,7 +57,7 @@ static bool find_healthy_instance(const struct serf *serf, const struct endpoint
 static void find_blocked_instances(const struct diagnose_input *input,
                                    const struct check_status *check, struct findings *findings)
 {
-    struct name_list blocked = {0};
+    struct name_list blocked = {};
     uint64_t since = UINT64_MAX;
     uint32_t healthy = PROXY_SERVERS_MAX;
     BUFFER(text, TEXT_SIZE_MAX);

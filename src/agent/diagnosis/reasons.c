@@ -41,7 +41,7 @@ struct reason {
 void reasons_fini(struct reasons *reasons)
 {
     free(reasons->members);
-    *reasons = (struct reasons){0};
+    *reasons = (struct reasons){};
 }
 
 /* --- answers --- */
@@ -96,7 +96,7 @@ static bool find_reason(struct span answer, struct span service, enum health_sta
 
 static uint64_t hash_of(struct span name)
 {
-    return siphash(&(struct siphash_key){0}, name);
+    return siphash(&(struct siphash_key){}, name);
 }
 
 static struct member_reasons *find_member(const struct reasons *reasons, struct span name)

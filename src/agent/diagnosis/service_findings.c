@@ -89,7 +89,7 @@ void write_maintenance_reasons(const struct local_services *local, size_t size_m
 
 static struct name_list members_in(const struct service_count *service, enum instance_state state)
 {
-    struct name_list list = {0};
+    struct name_list list = {};
     for (size_t i = 0; service->counts[state] > 0 && i < service->instance_count; i++)
         if (service->instances[i].state == state)
             add_name(&list, service->instances[i].member);
@@ -142,7 +142,7 @@ static void find_missing_service(const struct service_count *service, struct fin
         [INSTANCE_STANDBY] = {"is on standby", "are on standby"},
         [INSTANCE_MAINTENANCE] = {"is in maintenance", "are in maintenance"},
     };
-    struct name_list all = {0};
+    struct name_list all = {};
     uint32_t total = 0;
     BUFFER(text, TEXT_SIZE_MAX);
     for (enum instance_state state = 0; state < INSTANCE_STATES; state++) {
@@ -212,7 +212,7 @@ static struct span maintenance_reason(const struct diagnose_input *input, struct
 static void find_maintenance(const struct diagnose_input *input,
                              const struct service_count *service, struct findings *findings)
 {
-    struct name_list paused = {0};
+    struct name_list paused = {};
     BUFFER(text, TEXT_SIZE_MAX);
     for (size_t i = 0; i < service->instance_count; i++)
         if (service->instances[i].state == INSTANCE_MAINTENANCE &&
@@ -240,7 +240,7 @@ static void find_failing_machines(const struct diagnose_input *input, struct fin
 {
     const struct service_count *machines = &input->census->machines;
     bool has_own = failed_check_of(&input->local.services, SPAN_EMPTY) != NULL;
-    struct name_list failing = {0};
+    struct name_list failing = {};
     BUFFER(text, TEXT_SIZE_MAX);
     for (size_t i = 0; i < machines->instance_count; i++)
         if (machines->instances[i].state == INSTANCE_UNHEALTHY &&

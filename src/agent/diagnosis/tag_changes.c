@@ -81,8 +81,8 @@ static void visit_changes(struct span before, struct span after, change_visitor 
 {
     struct tag_reader reader;
     struct span key, value, other;
-    SCOPED(tag_index_fini) struct tag_index old = {0};
-    SCOPED(tag_index_fini) struct tag_index current = {0};
+    SCOPED(tag_index_fini) struct tag_index old = {};
+    SCOPED(tag_index_fini) struct tag_index current = {};
     if (!tag_index_init(&old, before) || !tag_index_init(&current, after))
         return;
     if (after.size > 0 && tag_reader_open(&reader, after))
@@ -117,7 +117,7 @@ static void append_change(void *out, const struct change *change)
     struct service old, new;
     if (parse_service(change->key, change->before, &old) &&
         parse_service(change->key, change->after, &new) && old.port == new.port &&
-        old.weight == new.weight &&old.state != new.state) {
+        old.weight == new.weight && old.state != new.state) {
         buffer_printf(next_item(out), "service %.*s %s -> %s", SPAN_PRINT(new.name),
                       health_state_name(old.state), health_state_name(new.state));
         return;

@@ -62,7 +62,7 @@ static void judge_members(struct verdict *verdict, const struct diagnose_input *
 struct verdict verdict_of(const struct diagnose_input *input, const struct findings *findings)
 {
     const struct service_census *census = input->census;
-    struct verdict verdict = {0};
+    struct verdict verdict = {};
     BUFFER(text, TEXT_SIZE_MAX);
     judge_members(&verdict, input, &text);
     for (size_t i = 0; i < census->service_count; i++)

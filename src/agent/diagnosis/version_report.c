@@ -73,7 +73,7 @@ static void write_deploys(const struct service_census *census, struct span servi
 
 static struct version_groups group_instances(const struct service_count *service)
 {
-    struct version_groups groups = {0};
+    struct version_groups groups = {};
     for (size_t i = 0; i < service->instance_count; i++)
         add_instance(&groups, &service->instances[i]);
     return groups;

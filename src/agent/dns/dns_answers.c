@@ -37,7 +37,7 @@ static bool options_are_well_formed(struct span options)
 static bool read_edns(struct dns_reader reader, struct edns *edns)
 {
     struct dns_record record;
-    *edns = (struct edns){0};
+    *edns = (struct edns){};
     while (dns_next_record(&reader, &record)) {
         if (record.type != DNS_TYPE_OPT)
             continue;
@@ -57,7 +57,7 @@ static bool read_edns(struct dns_reader reader, struct edns *edns)
 static void write_edns(struct dns_writer *writer, const struct edns *edns, enum dns_rcode rcode)
 {
     dns_write_record(writer, &(struct dns_record){.section = DNS_ADDITIONAL,
-                                                  .name = {1, {0}},
+                                                  .name = {1, {}},
                                                   .type = DNS_TYPE_OPT,
                                                   .class = DNS_DATAGRAM_SIZE_MAX,
                                                   .ttl = (uint32_t)rcode >> 4 << EDNS_RCODE_SHIFT |

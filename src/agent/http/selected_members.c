@@ -31,8 +31,8 @@ enum members_selected select_members_by_url(const struct serf *serf, struct span
                                             struct buffer *names, struct buffer *error)
 {
     int64_t budget = HTTP_FILTER_STEPS_MAX;
-    SCOPED(api_arguments_fini) struct api_arguments arguments = {0};
-    SCOPED(peer_selection_fini) struct peer_selection selection = {0};
+    SCOPED(api_arguments_fini) struct api_arguments arguments = {};
+    SCOPED(peer_selection_fini) struct peer_selection selection = {};
     struct member_view member;
     if (!read_filters(query, &arguments, error))
         return SELECTION_REFUSED;

@@ -27,7 +27,7 @@ void job_key_conflict_review_members(struct local_jobs *jobs, uint64_t now)
 {
     struct member_view member;
     if (jobs->has_seen_runner || now < jobs->claims_review_at ||
-        serf_key_conflict(jobs->serf, &(uint64_t){0}) != KEY_CONFLICT_NEWCOMER)
+        serf_key_conflict(jobs->serf, &(uint64_t){}) != KEY_CONFLICT_NEWCOMER)
         return;
     jobs->claims_review_at = now + NANOSECONDS_PER_S;
     for (uint32_t position = 0; serf_next_member(jobs->serf, &position, &member);)
@@ -37,7 +37,7 @@ void job_key_conflict_review_members(struct local_jobs *jobs, uint64_t now)
 /* A newcomer that has met a runner is on the right side, and a stray pod must not hold it up. */
 bool jobs_have_wrong_key(const struct local_jobs *jobs)
 {
-    enum key_conflict conflict = serf_key_conflict(jobs->serf, &(uint64_t){0});
+    enum key_conflict conflict = serf_key_conflict(jobs->serf, &(uint64_t){});
     return conflict == KEY_CONFLICT_LOCKED_OUT ||
            (conflict == KEY_CONFLICT_NEWCOMER && !jobs->has_seen_runner);
 }

@@ -151,5 +151,5 @@ void job_run_end(struct local_job *job, bool by_client, uint64_t now)
         local_job_log(job, LOG_LEVEL_INFO, "has ended: its client closed the connection");
         job_warnings_note_close(job, now);
     }
-    job->run = (struct job_run){0};
+    job->run = (struct job_run){};
 }

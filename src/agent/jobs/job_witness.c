@@ -37,7 +37,7 @@ static void sample(struct local_jobs *jobs, struct endpoint *chosen, size_t capa
 static struct remote_members find_remote_members(struct local_jobs *jobs, struct endpoint *healthy,
                                                  struct endpoint *in_doubt)
 {
-    struct remote_members remote = {0};
+    struct remote_members remote = {};
     struct member_view self, member;
     serf_local_member(jobs->serf, &self);
     struct span key = span_text("node"), node = tag_find(self.meta, key);

@@ -19,7 +19,7 @@ struct lost_claim {
 
 static uint64_t hash_of(struct span name)
 {
-    return siphash(&(struct siphash_key){0}, name);
+    return siphash(&(struct siphash_key){}, name);
 }
 
 /* Returns NULL if the table is full or memory runs out. */

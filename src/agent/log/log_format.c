@@ -14,8 +14,8 @@ enum { COMPONENT_SIZE_MAX = 32 };
 /* Appends the current time in RFC 3339 format, in UTC, with microseconds. */
 static void append_time(struct buffer *out)
 {
-    struct timespec now = {0};
-    struct tm utc = {0};
+    struct timespec now = {};
+    struct tm utc = {};
     char text[32];
     clock_gettime(CLOCK_REALTIME, &now);
     gmtime_r(&now.tv_sec, &utc);

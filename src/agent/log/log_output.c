@@ -57,7 +57,7 @@ static void start_writer(struct log_output *output)
 
 void log_output_init(struct log_output *output, int descriptor, size_t partial_max)
 {
-    struct stat status = {0};
+    struct stat status = {};
     fstat(descriptor, &status);
     *output = (struct log_output){.descriptor = descriptor, .is_socket = S_ISSOCK(status.st_mode)};
     buffer_init(&output->partial, partial_max);

@@ -12,7 +12,7 @@ enum {
 void log_line_fini(struct log_line *line)
 {
     free(line->bytes);
-    *line = (struct log_line){0};
+    *line = (struct log_line){};
 }
 
 bool log_line_set(struct log_line *line, time_t time, enum log_level level, struct span text)

@@ -19,7 +19,7 @@ struct line_writer {
 
 void metric_lines_init(struct metric_lines *lines, const char *host)
 {
-    *lines = (struct metric_lines){0};
+    *lines = (struct metric_lines){};
     snprintf(lines->host, sizeof lines->host, "%s", host);
 }
 

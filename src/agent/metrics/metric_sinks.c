@@ -178,7 +178,7 @@ static void look_up(struct metric_sink *sink)
 static bool make_lines(struct metric_sink *sink, struct buffer *out)
 {
     const struct metric_sinks_config *config = &sink->owner->config;
-    struct metric_sources sources = {0};
+    struct metric_sources sources = {};
     config->sources(config->context, &sources);
     buffer_init(out, METRIC_LINES_SIZE_MAX);
     metric_lines_write(sink->lines, &sources, loop_now(), out);

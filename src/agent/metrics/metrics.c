@@ -15,7 +15,7 @@ void agent_metrics_fini(struct agent_metrics *metrics)
     member_history_fini(&metrics->members);
     for (size_t i = 0; i < NAMED_METRIC_SLOTS; i++)
         free(metrics->script_times[i]);
-    *metrics = (struct agent_metrics){0};
+    *metrics = (struct agent_metrics){};
 }
 
 void agent_metrics_script_ran(struct agent_metrics *metrics, struct span script, uint64_t duration,
@@ -233,12 +233,12 @@ static const struct description descriptions[] = {
 
 enum { DESCRIPTIONS = sizeof descriptions / sizeof descriptions[0] };
 
-_Static_assert(sizeof descriptions / sizeof descriptions[0] <= FIXED_METRICS_MAX,
-               "each description has a slot");
+static_assert(sizeof descriptions / sizeof descriptions[0] <= FIXED_METRICS_MAX,
+              "each description has a slot");
 
 uint32_t agent_metrics_time(struct agent_metrics *metrics)
 {
-    struct timespec running = {0};
+    struct timespec running = {};
     time_t now = time(NULL);
     clock_gettime(CLOCK_BOOTTIME, &running);
     member_history_adjust_clock(&metrics->members, now, running.tv_sec);

@@ -20,7 +20,7 @@ struct unit_name {
 
 static struct unit_name unit_name_of(struct span service)
 {
-    struct unit_name name = {0};
+    struct unit_name name = {};
     for (size_t i = 0; i < service.size && i < SERVICE_NAME_SIZE_MAX; i++)
         name.text[i] = (char)ascii_lower(service.data[i]);
     return name;

@@ -31,7 +31,7 @@ static void set_refused_tag(struct rpc_session *session, char *key)
 
 struct text_map rpc_server_refused_tags(const struct rpc_server *server)
 {
-    return server ? server->refused_tags : (struct text_map){0};
+    return server ? server->refused_tags : (struct text_map){};
 }
 
 void rpc_session_release_tag(struct rpc_session *session)

@@ -135,7 +135,7 @@ static bool read_tag_keys(struct rpc_session *session, const struct rpc_request 
 
 void rpc_run_members_filtered(struct rpc_session *session, const struct rpc_request *request)
 {
-    struct tag_keys keys = {0};
+    struct tag_keys keys = {};
     struct tag tags[MEMBERS_FILTER_TAGS_MAX];
     size_t count = 0;
     struct rpc_walker walker;

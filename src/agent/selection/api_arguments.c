@@ -10,7 +10,7 @@ bool api_arguments_parse(struct api_arguments *arguments, struct span name, stru
                          struct buffer *error)
 {
     size_t count = 0;
-    *arguments = (struct api_arguments){0};
+    *arguments = (struct api_arguments){};
     for (struct span rest = query; rest.size > 0;)
         count += take_field(&rest, "&").size > 0;
     if (count > API_PARAMETERS_MAX)
@@ -40,7 +40,7 @@ bool api_arguments_parse(struct api_arguments *arguments, struct span name, stru
 void api_arguments_fini(struct api_arguments *arguments)
 {
     free(arguments->parameters);
-    *arguments = (struct api_arguments){0};
+    *arguments = (struct api_arguments){};
 }
 
 bool api_arguments_next(const struct api_arguments *arguments, const char *key, size_t *position,

@@ -77,7 +77,7 @@ void peer_selection_fini(struct peer_selection *selection)
     for (size_t i = 0; i < selection->tag_count; i++)
         expression_free(selection->tags[i].expression);
     free(selection->tags);
-    *selection = (struct peer_selection){0};
+    *selection = (struct peer_selection){};
 }
 
 static bool is_alive_with_tags(const struct peer_selection *selection,

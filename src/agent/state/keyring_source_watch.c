@@ -173,5 +173,5 @@ void keyring_source_watch_stop(struct keyring_source_watch *watch)
     if (background_free(watch->reader, reading_free) && watch->reading)
         reading_free(watch->reading);
     keyring_free(watch->previous_keys);
-    *watch = (struct keyring_source_watch){0};
+    *watch = (struct keyring_source_watch){};
 }

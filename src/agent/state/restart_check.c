@@ -32,7 +32,7 @@ static void read_files(void *context)
 {
     struct restart_trial *trial = context;
     const struct agent_config *settings = &trial->settings;
-    struct maintenance maintenance = {0};
+    struct maintenance maintenance = {};
     trial->reads_keys &= state_file_can_be_reread(settings->keyring_file) &&
                          state_file_can_be_reread(settings->keyring_source);
     if (trial->reads_keys &&

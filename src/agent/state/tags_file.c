@@ -77,7 +77,7 @@ static bool directory_exists(const char *path)
 
 bool tags_file_is_equivalent(const char *path, struct span contents)
 {
-    SCOPED(text_map_fini) struct text_map tags = {0};
+    SCOPED(text_map_fini) struct text_map tags = {};
     BUFFER(error, 256);
     BUFFER(formatted, STATE_FILE_SIZE_MAX);
     bool found;

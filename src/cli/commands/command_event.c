@@ -91,7 +91,7 @@ static int send_event(const struct client_options *options, struct rpc_client *c
 static int send_tracked_event(const struct client_options *options, struct rpc_client *client,
                               const struct rpc_event *event)
 {
-    SCOPED(event_reports_fini) struct event_reports reports = {0};
+    SCOPED(event_reports_fini) struct event_reports reports = {};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     struct span response;
     if (rpc_client_call(client, RPC_TRACKED_EVENT, event, RPC_ANSWER_TIMEOUT_NS, &response,

@@ -31,7 +31,7 @@ static void append_section(struct buffer *out, struct span name, const struct pa
 static void append_text(struct buffer *out, const struct pair_list *sections, struct buffer *error)
 {
     for (size_t i = 0; i < sections->count; i++) {
-        SCOPED(pair_list_fini) struct pair_list values = {0};
+        SCOPED(pair_list_fini) struct pair_list values = {};
         pair_list_read(&values, sections->pairs[i].value, false, error);
         append_section(out, sections->pairs[i].key, &values);
     }
@@ -43,7 +43,7 @@ static void append_json(struct buffer *out, const struct pair_list *sections, st
     struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
     json_begin_object(&json);
     for (size_t i = 0; i < sections->count; i++) {
-        SCOPED(pair_list_fini) struct pair_list values = {0};
+        SCOPED(pair_list_fini) struct pair_list values = {};
         pair_list_read(&values, sections->pairs[i].value, false, error);
         json_key_span(&json, sections->pairs[i].key);
         json_write_pairs(&json, &values);
@@ -67,7 +67,7 @@ static int run(int argc, char **argv)
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!rpc_client_call(client, RPC_STATS, NULL, RPC_ANSWER_TIMEOUT_NS, &answer, &error))
         return client_error(&options, "Error querying agent", &error);
-    SCOPED(pair_list_fini) struct pair_list sections = {0};
+    SCOPED(pair_list_fini) struct pair_list sections = {};
     pair_list_read(&sections, answer, true, &error);
     if (options.json_output)
         append_json(&out, &sections, &error);

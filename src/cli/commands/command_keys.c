@@ -61,7 +61,7 @@ static const struct key_action remove_action = {
  * errors. Otherwise they are keys with the number of members that have them. */
 static void print_pairs(struct span map, const struct rpc_key_response *keys)
 {
-    SCOPED(pair_list_fini) struct pair_list pairs = {0};
+    SCOPED(pair_list_fini) struct pair_list pairs = {};
     SCOPED(table_fini) struct table table;
     BUFFER(out, TABLE_SIZE_MAX);
     table_init(&table);

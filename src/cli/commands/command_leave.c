@@ -37,8 +37,8 @@ static bool refers_to(const char *word, const struct rpc_member *member)
 static bool check_arguments(struct rpc_client *client, char **words, int count,
                             struct buffer *error)
 {
-    SCOPED(member_list_fini) struct member_list list = {0};
-    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
+    SCOPED(pair_list_fini) struct pair_list agent = {};
     if (!client_read_members(client, &list, error) ||
         !client_read_section(client, "agent", &agent, error))
         return false;

@@ -61,7 +61,7 @@ static void append_subject(struct buffer *out, const char *service)
 
 static void append_entry(struct buffer *out, const json_t *entry)
 {
-    struct tm parts = {0};
+    struct tm parts = {};
     char text[48];
     append_subject(out, local_services_text(entry, "service"));
     buffer_append_text(out, " is in maintenance");

@@ -137,7 +137,7 @@ static int list_members(const struct members_options *options, struct span filte
     if (!client)
         return 1;
     struct span answer;
-    SCOPED(member_list_fini) struct member_list list = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
     BUFFER(out, TABLE_SIZE_MAX);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     enum member_list_state state = MEMBER_LIST_USABLE;

@@ -112,7 +112,7 @@ static void include_joined(struct reachability *state, const struct member_list 
 /* If the second list cannot be fetched, the first one stands. */
 static void compare_again(struct reachability *state, struct rpc_client *client)
 {
-    SCOPED(member_list_fini) struct member_list list = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
     if (client_read_members(client, &list, IGNORED_ERROR)) {
         exclude_departed(state, &list);
         include_joined(state, &list);

@@ -178,7 +178,7 @@ static bool selects_own_member(const struct rendering *rendering)
     size_t self = member_list_find(list, span_text(rendering->view.name));
     if (self == list->count)
         return false;
-    const struct member_list alone = {.members = &list->members[self], .count = 1}, empty = {0};
+    const struct member_list alone = {.members = &list->members[self], .count = 1}, empty = {};
     BUFFER(with, RENDERED_SIZE_MAX);
     BUFFER(without, RENDERED_SIZE_MAX);
     return member_template_render(rendering->template, &alone, ESCAPE_TEXT, &with, NULL) &&

@@ -218,7 +218,7 @@ static void detect_rollout(struct rotate_key *rotate)
         cluster_fetch_members(&rotate->client, &rotate->at_promotion);
         return;
     }
-    SCOPED(member_list_fini) struct member_list current = {0};
+    SCOPED(member_list_fini) struct member_list current = {};
     if (cluster_fetch_members(&rotate->client, &current) &&
         cluster_count_remaining(&rotate->at_promotion, &current) <= 1) {
         print_progress("All members have been replaced since then");

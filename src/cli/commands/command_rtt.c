@@ -58,7 +58,7 @@ static int run_connected(const struct client_options *options, struct rpc_client
         return estimate(options, client, names[0], names[1]);
     if (count != 1)
         return client_usage_error(options, &command_rtt, "One or two node names must be specified");
-    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    SCOPED(pair_list_fini) struct pair_list agent = {};
     BUFFER(own_name, RPC_STRING_SIZE_MAX);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!client_read_section(client, "agent", &agent, &error))

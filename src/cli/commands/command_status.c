@@ -75,7 +75,7 @@ static void print(const struct status_options *options, const struct status_repo
 static int show_status(const struct status_options *options, struct rpc_client *client)
 {
     SCOPED(status_report_fini) struct status_report report;
-    struct status_keys keys = {0};
+    struct status_keys keys = {};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     bool fetched = status_report_fetch(&report, client, &error);
     bool with_keys = fetched && options->keys && status_is_encrypted(&report);

@@ -20,7 +20,7 @@ static const char help[] =
  * because the name may be a typo. A name that looks like a list always gets one. */
 static void advise_about_absent(struct rpc_client *client, const struct text_list *deleted)
 {
-    SCOPED(pair_list_fini) struct pair_list tags = {0};
+    SCOPED(pair_list_fini) struct pair_list tags = {};
     bool may_advise = false;
     for (size_t i = 0; i < deleted->count; i++)
         may_advise |= stderr_is_terminal() || strpbrk(deleted->values[i], ",= ");
@@ -71,7 +71,7 @@ static int run_parsed(const struct client_options *options, const struct text_li
 
 static int run(int argc, char **argv)
 {
-    SCOPED(text_list_fini) struct text_list set = {0}, deleted = {0};
+    SCOPED(text_list_fini) struct text_list set = {}, deleted = {};
     const struct flag flags[] = {
         {"set", FLAG_LIST, &set, NULL},
         {"delete", FLAG_LIST, &deleted, NULL},

@@ -74,7 +74,7 @@ static bool count_members(struct waiting *waiting, struct buffer *error)
 {
     const struct rpc_members_filtered body = {.status = span_text("alive"),
                                               .tags = waiting->filters};
-    SCOPED(member_list_fini) struct member_list list = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
     struct span answer;
     uint64_t left = attempt_end(waiting) - loop_now();
     if (rpc_client_call(waiting->client, RPC_MEMBERS_FILTERED, &body,

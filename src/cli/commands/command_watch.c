@@ -126,7 +126,7 @@ static void run_command(const struct watch_options *options, struct span event, 
 static void append_line(const struct watch_options *options, struct buffer *out, struct span event,
                         const struct rpc_member *member)
 {
-    SCOPED(pair_list_fini) struct pair_list tags = {0};
+    SCOPED(pair_list_fini) struct pair_list tags = {};
     pair_list_read(&tags, member->tags, false, IGNORED_ERROR);
     if (options->command)
         append_handler_line(out, member, &tags);
@@ -179,7 +179,7 @@ static void on_member_event(void *context, uint64_t seq, struct span body)
 static bool note_serving_members(struct member_watch *watch, struct rpc_client *client,
                                  struct buffer *error)
 {
-    SCOPED(member_list_fini) struct member_list list = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
     struct span answer;
     if (!watch->selection.service)
         return true;

@@ -167,7 +167,7 @@ static bool collect_results(struct rollout *total, struct rollout *rollout, stru
 static bool attempt(const struct rolling_query *rolling, struct rollout *rollout,
                     struct rpc_client *client, struct buffer *error)
 {
-    SCOPED(catch_up_plan_fini) struct catch_up_plan plan = {0};
+    SCOPED(catch_up_plan_fini) struct catch_up_plan plan = {};
     if (!await_plan(&plan, rolling, &rollout->options, client, error))
         return false;
     if (plan.version)
@@ -225,7 +225,7 @@ static bool attempt_until_current(const struct rolling_query *rolling, struct ro
                                   struct buffer *error)
 {
     while (attempt_until_undisturbed(rolling, rollout, total, client, error)) {
-        SCOPED(catch_up_plan_fini) struct catch_up_plan plan = {0};
+        SCOPED(catch_up_plan_fini) struct catch_up_plan plan = {};
         if (!rollout->options.no_skip || rollout->turns == 0)
             return true;
         if (!catch_up_await_cluster(client, rollout->options.timeout, error) ||
@@ -245,7 +245,7 @@ static bool attempt_until_current(const struct rolling_query *rolling, struct ro
 bool catch_up_run(const struct rolling_query *rolling, struct rollout *rollout,
                   struct rpc_client *client, struct buffer *error)
 {
-    SCOPED(rollout_fini) struct rollout earlier = {0};
+    SCOPED(rollout_fini) struct rollout earlier = {};
     bool has_succeeded = attempt_until_current(rolling, rollout, &earlier, client, error);
     if (!rollout_add_results(rollout, &earlier))
         return buffer_refuse(error, "out of memory");

@@ -12,7 +12,7 @@ void catch_up_plan_fini(struct catch_up_plan *plan)
     survey_fini(&plan->survey);
     free(plan->instances);
     free(plan->verdicts);
-    *plan = (struct catch_up_plan){0};
+    *plan = (struct catch_up_plan){};
 }
 
 size_t catch_up_plan_count(const struct catch_up_plan *plan, enum verdict verdict)
@@ -81,7 +81,7 @@ static bool survey_instances(struct catch_up_plan *plan, const struct rolling_qu
             is_alive(plan, i) && instance_find(&list->members[i], rolling->service, &service);
         plan->polled += plan->survey.instances[i].is_due;
     }
-    if (!survey_run(&plan->survey, rolling, (struct turn_request){0}, client, error))
+    if (!survey_run(&plan->survey, rolling, (struct turn_request){}, client, error))
         return false;
     for (size_t i = 0; i < plan->survey.count; i++) {
         if (plan->survey.instances[i].report.agent != 0)

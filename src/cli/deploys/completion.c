@@ -86,7 +86,7 @@ static bool announce_with(struct survey *survey, const struct rolling_query *rol
 static bool announce(const struct rolling_query *rolling, const struct rollout *rollout,
                      struct turn_request request, struct rpc_client *client, struct buffer *error)
 {
-    SCOPED(survey_fini) struct survey survey = {0};
+    SCOPED(survey_fini) struct survey survey = {};
     request.stamp = rollout->stamp;
     return announce_with(&survey, rolling, rollout, request, client, error);
 }
@@ -160,7 +160,7 @@ bool deploy_retire_lost_mark(const struct rolling_query *rolling, const struct r
 static bool conclude_jointly(const struct rolling_query *rolling, const struct rollout *rollout,
                              struct deploy_reach reach, struct rpc_client *client)
 {
-    SCOPED(survey_fini) struct survey others = {0};
+    SCOPED(survey_fini) struct survey others = {};
     struct joint_deploy joint;
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!joint_deploy_find(&joint, &others, rolling, rollout, client))

@@ -74,7 +74,7 @@ static bool survey_others(struct survey *others, const struct rolling_query *rol
                           struct rpc_client *client)
 {
     for (uint64_t began_at = loop_now(); !stop_signal; poll(NULL, 0, RETRY_MS)) {
-        if (!survey_run(others, rolling, (struct turn_request){0}, client, IGNORED_ERROR))
+        if (!survey_run(others, rolling, (struct turn_request){}, client, IGNORED_ERROR))
             return false;
         uint64_t waited = loop_now() - began_at;
         bool is_settled = true;

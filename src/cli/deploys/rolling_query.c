@@ -113,7 +113,7 @@ static void on_poll_record(void *context, uint64_t seq, struct span body)
 {
     struct driver *driver = context;
     struct rpc_query_record record;
-    struct turn_report report = {0};
+    struct turn_report report = {};
     if (driver->polls[seq % POLLS_REMEMBERED].seq != seq ||
         !rpc_read(body, &rpc_query_record_structure, &record))
         return;
@@ -392,7 +392,7 @@ bool rolling_query_check_nodes(const struct rolling_query *rolling,
 
 static bool prepare(struct driver *driver)
 {
-    SCOPED(agent_view_fini) struct agent_view view = {0};
+    SCOPED(agent_view_fini) struct agent_view view = {};
     uint64_t *id = &driver->rollout->options.id;
     if (getrandom(id, sizeof *id, 0) != sizeof *id)
         return buffer_refuse(driver->error, "getrandom: %s", strerror(errno));

@@ -90,7 +90,7 @@ static enum standing standing_as_voter(const struct rollout_instance *instance, 
 
 static struct tally tally_others(const struct rollout *rollout, const struct rollout_instance *next)
 {
-    struct tally tally = {0};
+    struct tally tally = {};
     for (size_t i = 0; i < rollout->count; i++) {
         struct rollout_instance *other = rollout->instances[i];
         bool has_answered = rivals_have_answered(rollout, other, next);

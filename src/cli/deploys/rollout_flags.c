@@ -14,7 +14,7 @@ static bool parse_batch(const char *text, struct rollout_options *options)
 
 const char *rollout_flags_validate(const struct rollout_flags *flags)
 {
-    if (flags->batch && !parse_batch(flags->batch, &(struct rollout_options){0}))
+    if (flags->batch && !parse_batch(flags->batch, &(struct rollout_options){}))
         return "-batch must be a whole number of at least 1, or a percentage from 1% to 100%";
     if (flags->settle < 0)
         return "-settle must not be negative";

@@ -40,7 +40,7 @@ static void record(struct group *group, struct span from, const struct turn_repo
 
 static void on_ack(void *group, struct span from)
 {
-    record(group, from, &(struct turn_report){0});
+    record(group, from, &(struct turn_report){});
 }
 
 static void on_response(void *group, struct span from, struct span payload)
@@ -77,7 +77,7 @@ static bool poll_group(struct group *group, struct rpc_query ping, struct rpc_cl
 
 static struct group next_group(struct survey *survey, size_t *position)
 {
-    struct group group = {0};
+    struct group group = {};
     while (*position < survey->count && group.count < ROLLOUT_POLL_TARGETS_MAX &&
            group.names_size < ROLLOUT_POLL_NAMES_SIZE) {
         struct surveyed_instance *instance = &survey->instances[(*position)++];

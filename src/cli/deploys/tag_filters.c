@@ -26,7 +26,7 @@ static const struct rpc_member *find_instance(const struct filter *filter, const
         struct span value;
         member_find_tag(&list->members[i], filter->key, &value);
         if (filter->members->states[i] == RESPONDER_PENDING &&
-            instance_find(&list->members[i], filter->service, &(struct service){0}) &&
+            instance_find(&list->members[i], filter->service, &(struct service){}) &&
             (expression_match(anchored, value) == EXPRESSION_YES) == matches)
             found = &list->members[i];
     }

@@ -283,7 +283,7 @@ static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
     watch->refused = true;
     buffer_reset(error);
     if (watch->published.role != JOB_ROLE_NONE)
-        send_tag(watch, (struct job_state){0}, IGNORED_ERROR);
+        send_tag(watch, (struct job_state){}, IGNORED_ERROR);
     watch->published.role = JOB_ROLE_NONE;
     return true;
 }
@@ -310,7 +310,7 @@ static void hand_over(struct watch *watch)
         hold_election(watch, false);
         waiting = election_awaits_successor(watch->election) || loop_now() < shown_until;
     }
-    send_tag(watch, (struct job_state){0}, IGNORED_ERROR);
+    send_tag(watch, (struct job_state){}, IGNORED_ERROR);
 }
 
 /* --- the tag of a watch without a job --- */

@@ -31,7 +31,7 @@ static struct rpc_client *connect_agent(const struct client_options *options, st
 
 static bool has_joined(struct rpc_client *client, struct buffer *error)
 {
-    SCOPED(member_list_fini) struct member_list list = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
     size_t alive = 0;
     if (!client_read_members(client, &list, error))
         return false;
@@ -85,7 +85,7 @@ int64_t cluster_keys_count(const struct pair *key)
 static bool call_all(struct rpc_client *client, enum rpc_command command, const char *key,
                      struct rpc_key_response *response, struct buffer *error)
 {
-    SCOPED(pair_list_fini) struct pair_list reasons = {0};
+    SCOPED(pair_list_fini) struct pair_list reasons = {};
     if (cluster_keys_call(client, command, key, KEY_CALL_TIMEOUT_NS, response, error))
         return true;
     if (response->messages.size > 0)
@@ -101,7 +101,7 @@ static bool list_others(struct rpc_client *client, const char *kept, struct buff
                         int64_t *members, struct buffer *error)
 {
     struct rpc_key_response response;
-    SCOPED(pair_list_fini) struct pair_list keys = {0};
+    SCOPED(pair_list_fini) struct pair_list keys = {};
     if (!call_all(client, RPC_LIST_KEYS, "", &response, error) ||
         !pair_list_read(&keys, response.keys, true, error))
         return false;
@@ -159,7 +159,7 @@ bool cluster_fetch_members(const struct client_options *options, struct member_l
 bool cluster_list_members(const struct client_options *options, const char *statuses,
                           struct buffer *names)
 {
-    SCOPED(member_list_fini) struct member_list list = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
     if (!cluster_fetch_members(options, &list))
         return false;
     for (size_t i = 0; i < list.count; i++) {

@@ -22,7 +22,6 @@
 #ifndef CLI_KEY_ROTATION_H
 #define CLI_KEY_ROTATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum rotation_position {

@@ -101,7 +101,7 @@ bool declared_service_plan(struct setup *setup, const char *path, const char *na
 
 static bool is_declared(const struct setup *setup, const char *name)
 {
-    return instance_find(setup->self, name, &(struct service){0});
+    return instance_find(setup->self, name, &(struct service){});
 }
 
 /* Returns NULL if the agent does not answer. */
@@ -190,7 +190,7 @@ bool declared_service_load(struct setup *setup, const char *path, const char *na
 
 static bool has_other_services(const char *path)
 {
-    glob_t files = {0};
+    glob_t files = {};
     glob(CONFIG_DIRECTORY "/service-*.json", 0, NULL, &files);
     glob(CONFIG_DIRECTORY "/proxy-*.json", GLOB_APPEND, NULL, &files);
     bool found = files.gl_pathc > (access(path, F_OK) == 0 ? 1u : 0u);

@@ -11,7 +11,7 @@
 
 bool file_state_read(const char *path, struct file_state *state, struct buffer *error)
 {
-    struct stat status = {0};
+    struct stat status = {};
     char target[PATH_MAX];
     int file = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     bool good = (file < 0 ? errno == ENOENT : fstat(file, &status) == 0) ||

@@ -73,7 +73,7 @@ static void start_writing(const char *path)
 
 bool file_sync_matches(const char *pattern, struct buffer *error)
 {
-    SCOPED(globfree) glob_t found = {0};
+    SCOPED(globfree) glob_t found = {};
     size_t match_count;
     if (!list_trees(pattern, &found, &match_count))
         return buffer_refuse(error, "out of memory");

@@ -173,7 +173,7 @@ static void append_file_option(struct buffer *command, const char *path)
 /* Standard input takes the place of `path` in the order of the files. */
 static void append_file_options(const struct setup *setup, const char *path, struct buffer *command)
 {
-    glob_t files = {0};
+    glob_t files = {};
     size_t i = 0;
     glob(CONFIG_DIRECTORY "/*.json", 0, NULL, &files);
     for (; i < files.gl_pathc && strcmp(files.gl_pathv[i], path) < 0; i++)
@@ -270,7 +270,7 @@ bool installed_agent_plan(struct setup *setup, const char *path, const json_t *s
 
 bool installed_agent_refresh(struct setup *setup, struct buffer *error)
 {
-    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    SCOPED(pair_list_fini) struct pair_list agent = {};
     rpc_client_free(setup->client);
     member_list_fini(&setup->members);
     setup->self = NULL;
@@ -304,7 +304,7 @@ bool installed_agent_require(struct setup *setup)
 
 struct endpoint gossip_address(const struct rpc_member *member)
 {
-    struct endpoint endpoint = {0};
+    struct endpoint endpoint = {};
     endpoint_from_bytes(&endpoint, member->addr, member->port);
     return endpoint;
 }

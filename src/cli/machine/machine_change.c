@@ -41,7 +41,7 @@ bool change_has_copy(const char *path)
 
 bool change_is_users_file(const char *path)
 {
-    SCOPED(file_state_fini) struct file_state current = {0};
+    SCOPED(file_state_fini) struct file_state current = {};
     bool is_ours;
     return file_state_read(path, &current, IGNORED_ERROR) && current.mode &&
            copies_contain(path, &current, &is_ours, IGNORED_ERROR) && !is_ours;
@@ -95,7 +95,7 @@ bool change_plan_fallback(struct machine_change *change, const char *path, const
 bool change_plan(struct machine_change *change, const char *path, const char *text, mode_t mode,
                  gid_t group)
 {
-    SCOPED(file_state_fini) struct file_state current = {0}, copy = {0};
+    SCOPED(file_state_fini) struct file_state current = {}, copy = {};
     bool equals_a_copy;
     if (!file_state_read(path, &current, change->error) || !copy_read(path, &copy, change->error) ||
         !copies_contain(path, &current, &equals_a_copy, change->error))

@@ -14,7 +14,7 @@
 
 static bool exists(const char *copy)
 {
-    return lstat(copy, &(struct stat){0}) == 0;
+    return lstat(copy, &(struct stat){}) == 0;
 }
 
 static bool store(const char *copy, struct file_state *state, struct buffer *error)
@@ -48,7 +48,7 @@ bool copies_contain(const char *path, const struct file_state *state, bool *foun
     unsigned count = copies_count_staged(path);
     *found = false;
     for (unsigned number = 0; number <= count && !*found; number++) {
-        SCOPED(file_state_fini) struct file_state copy = {0};
+        SCOPED(file_state_fini) struct file_state copy = {};
         if (!file_state_read(number == 0 ? COPY(path) : STAGED(path, number), &copy, error))
             return false;
         *found = file_state_equal(state, &copy);
@@ -64,7 +64,7 @@ bool copy_stage(const char *path, struct file_state *state, struct buffer *error
 bool copies_unstage(const char *path, unsigned kept, struct buffer *error)
 {
     for (unsigned number = copies_count_staged(path); number > kept; number--)
-        if (!store(STAGED(path, number), &(struct file_state){0}, error))
+        if (!store(STAGED(path, number), &(struct file_state){}, error))
             return false;
     return true;
 }

@@ -23,7 +23,7 @@ const char *format_into(char *text, const char *format, ...)
     return text;
 }
 
-static _Noreturn void execute(const char *command, int input, int output)
+[[noreturn]] static void execute(const char *command, int input, int output)
 {
     static const char *const environment[] = {
         "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};

@@ -30,7 +30,7 @@ bool system_unit_property(const char *unit, const char *property, struct buffer 
 
 /* Formats a path or a command into a temporary that lives until the end of the enclosing block. The
  * result must fit, which leaves space for one path from the user. */
-#define FORMATTED(...) format_into((char[FORMATTED_SIZE]){0}, __VA_ARGS__)
+#define FORMATTED(...) format_into((char[FORMATTED_SIZE]){}, __VA_ARGS__)
 const char *format_into(char *text, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

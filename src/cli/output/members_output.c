@@ -36,7 +36,7 @@ void member_append_address(struct buffer *out, const struct rpc_member *member)
 
 bool member_append_tags(struct buffer *out, const struct rpc_member *member)
 {
-    SCOPED(pair_list_fini) struct pair_list tags = {0};
+    SCOPED(pair_list_fini) struct pair_list tags = {};
     bool good = pair_list_read(&tags, member->tags, false, IGNORED_ERROR);
     for (size_t i = 0; i < tags.count; i++) {
         buffer_append_text(out, i > 0 ? "," : "");
@@ -84,7 +84,7 @@ void json_field_address(struct json_writer *json, const struct rpc_member *membe
 
 bool json_field_tags(struct json_writer *json, const struct rpc_member *member)
 {
-    SCOPED(pair_list_fini) struct pair_list tags = {0};
+    SCOPED(pair_list_fini) struct pair_list tags = {};
     if (!pair_list_read(&tags, member->tags, false, IGNORED_ERROR))
         return false;
     json_key(json, "tags");

@@ -9,7 +9,7 @@ enum { RESULTS_SIZE_MAX = 256 * 1024 * 1024 }; /* of each kind */
 
 void query_json_init(struct query_json *results)
 {
-    *results = (struct query_json){0};
+    *results = (struct query_json){};
     buffer_init(&results->acks, RESULTS_SIZE_MAX);
     buffer_init(&results->responses, RESULTS_SIZE_MAX);
     buffer_init(&results->statuses, RESULTS_SIZE_MAX);
@@ -66,7 +66,7 @@ static void write_names(struct json_writer *json, const char *key, struct span n
 
 static bool write_responses(struct json_writer *json, const struct query_json *results)
 {
-    SCOPED(pair_list_fini) struct pair_list sorted = {0};
+    SCOPED(pair_list_fini) struct pair_list sorted = {};
     BUFFER(map, RESULTS_SIZE_MAX);
     msgpack_write_map(&map, results->response_count);
     buffer_append_span(&map, buffer_span(&results->responses));

@@ -8,7 +8,7 @@
 
 void table_init(struct table *table)
 {
-    *table = (struct table){0};
+    *table = (struct table){};
     buffer_init(&table->text, TABLE_SIZE_MAX);
 }
 

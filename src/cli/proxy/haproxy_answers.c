@@ -21,7 +21,7 @@ struct span haproxy_field(struct span answer, const char *name)
 bool haproxy_time(struct span text, int64_t *unix_time)
 {
     char terminated[sizeof "Dec 12 21:20:24 2019 GMT"];
-    struct tm parts = {0};
+    struct tm parts = {};
     snprintf(terminated, sizeof terminated, "%.*s", SPAN_PRINT(text));
     if (!strptime(terminated, "%b %d %H:%M:%S %Y GMT", &parts))
         return false;

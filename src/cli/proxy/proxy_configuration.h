@@ -8,7 +8,7 @@
 struct disk_fallback proxy_fallback(const char *name);
 
 /* Returns its path, in a temporary that lives until the end of the enclosing block. */
-#define PROXY_CURRENT_CONFIGURATION(name) proxy_configuration_path(name, (char[PATH_MAX]){0})
+#define PROXY_CURRENT_CONFIGURATION(name) proxy_configuration_path(name, (char[PATH_MAX]){})
 const char *proxy_configuration_path(const char *name, char path[PATH_MAX]);
 
 /* Makes sure that the HAProxy with this master process will read it at its next reload. The caller may

@@ -166,7 +166,7 @@ static bool awaits_stats_socket(const char *name)
 bool proxy_inspect(const char *name, uint64_t probe_timeout, struct proxy_report *report,
                    struct buffer *error)
 {
-    *report = (struct proxy_report){0};
+    *report = (struct proxy_report){};
     inspect_disk(name, report);
     if (!report->is_stale) { /* these read the configuration, which could block too */
         if (awaits_stats_socket(name))

@@ -61,7 +61,7 @@ static bool configuration_takes_port(const struct setup *setup, const char *prox
 bool proxy_ports_admit_service(struct setup *setup, uint16_t port)
 {
     const char *name = setup->options->name;
-    SCOPED(globfree) glob_t files = {0};
+    SCOPED(globfree) glob_t files = {};
     glob(PROXY_OPTIONS_FILE("*"), 0, NULL, &files);
     for (size_t i = 0; port != 0 && i < files.gl_pathc; i++) {
         struct span file = span_text(files.gl_pathv[i] + strlen(CONFIG_DIRECTORY "/proxy-"));

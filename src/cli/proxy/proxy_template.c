@@ -21,7 +21,7 @@
 
 static bool append_subnet(struct span word, struct buffer *out, struct buffer *error)
 {
-    struct subnet subnet = {0};
+    struct subnet subnet = {};
     uint16_t port = 0;
     bool is_address = word.size < ADDRESS_TEXT_SIZE &&
                       endpoint_from_text(&subnet.address, FORMATTED("%.*s", SPAN_PRINT(word)), 0);
@@ -178,7 +178,7 @@ static void write_shipped(const struct proxy_spec *spec, struct buffer *out)
         {"@port@", FORMATTED("%u", spec->listen.port)},
         {"@subnets@", buffer_text(&subnets)},
         {"@certificate@", spec->certificate}, /* last, because a path can contain @ */
-        {0}};
+        {}};
     fill_in(haproxy_cfg_in,
             FORMATTED("%s%s%s%s", spec->tcp ? "tcp" : "http", spec->certificate ? " cert" : "",
                       spec->trust.count > 0 ? " trust" : "", spec->sticky ? " sticky" : ""),
@@ -211,6 +211,6 @@ bool proxy_template_write(const struct proxy_spec *spec, struct buffer *out, str
 void proxy_template_add_stats(const char *socket, unsigned uid, struct buffer *out)
 {
     const struct placeholder placeholders[] = {
-        {"@uid@", FORMATTED("%u", uid)}, {"@socket@", socket}, {0}};
+        {"@uid@", FORMATTED("%u", uid)}, {"@socket@", socket}, {}};
     fill_in(haproxy_stats_cfg_in, "", placeholders, out);
 }

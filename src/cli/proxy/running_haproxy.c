@@ -62,7 +62,7 @@ bool haproxy_can_be_asked(const char *name)
 }
 
 /* The value is cut off well within the limit of FORMATTED. */
-#define FIELD_TEXT(info, name) field_text(buffer_span(info), name, (char[FIELD_SIZE]){0})
+#define FIELD_TEXT(info, name) field_text(buffer_span(info), name, (char[FIELD_SIZE]){})
 enum { FIELD_SIZE = 64 };
 
 static const char *field_text(struct span info, const char *name, char text[FIELD_SIZE])
@@ -75,7 +75,7 @@ static const char *field_text(struct span info, const char *name, char text[FIEL
 bool haproxy_find_worker(const char *name, struct haproxy_worker *worker, struct buffer *error)
 {
     BUFFER(info, HAPROXY_ANSWER_SIZE_MAX);
-    *worker = (struct haproxy_worker){0};
+    *worker = (struct haproxy_worker){};
     if (!haproxy_ask(name, "show info", &info, error))
         return false;
     worker->process = strtol(FIELD_TEXT(&info, "Pid"), NULL, 10);

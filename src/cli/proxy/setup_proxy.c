@@ -86,7 +86,7 @@ static bool check_configuration(const struct proxy_spec *spec, struct span templ
 
 static bool check_port_is_free(const struct endpoint *listen, struct buffer *error)
 {
-    int listener = bound_socket_open(SOCK_STREAM, listen, &(int){0}, error);
+    int listener = bound_socket_open(SOCK_STREAM, listen, &(int){}, error);
     if (listener < 0)
         return buffer_refuse(error, "; %schoose another address or port with -listen",
                              error->code == ERROR_ADDRESS_IN_USE

@@ -45,7 +45,7 @@ bool template_follows_discovery(struct span template)
 {
     struct member_template *parsed = member_template_new(template, NULL, IGNORED_ERROR);
     bool follows =
-        parsed && member_template_next_block(parsed, &(size_t){0}, &(struct template_block){0});
+        parsed && member_template_next_block(parsed, &(size_t){}, &(struct template_block){});
     member_template_free(parsed);
     for (struct directive line; !follows && take_directive(&template, &line);)
         follows = option_of(line, "resolvers").size > 0;
@@ -117,7 +117,7 @@ static void read_global(struct directive line, struct relay_settings *settings)
 
 static struct relay_settings read_relay_settings(struct span template)
 {
-    struct relay_settings settings = {0};
+    struct relay_settings settings = {};
     const struct span backend = find_relay_backend(template);
     bool is_global = false;
     for (struct directive line; take_directive(&template, &line);) {

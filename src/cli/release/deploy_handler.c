@@ -34,8 +34,8 @@ static bool has_requests(void *context)
 static bool inspect_service(struct rpc_client *client, const char *name, struct requests *requests,
                             struct buffer *error)
 {
-    SCOPED(member_list_fini) struct member_list list = {0};
-    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
+    SCOPED(pair_list_fini) struct pair_list agent = {};
     struct service instance;
     if (!client_read_members(client, &list, error) ||
         !client_read_section(client, "agent", &agent, error))

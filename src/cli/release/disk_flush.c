@@ -37,7 +37,7 @@ static bool list_has(const struct text_list *list, const char *text)
 /* Lists the required paths, and then one mount point of each device. Fails with errno. */
 static bool list_paths(const struct disk_flush *flush, struct text_list *paths)
 {
-    SCOPED(text_list_fini) struct text_list devices = {0};
+    SCOPED(text_list_fini) struct text_list devices = {};
     FILE *table = setmntent(flush->mounts, "re");
     if (!table)
         return false;
@@ -91,7 +91,7 @@ static void describe(struct buffer *out, const char *path, int problem, int64_t 
 
 bool disk_flush(const struct disk_flush *flush, struct buffer *warnings, struct buffer *error)
 {
-    SCOPED(text_list_fini) struct text_list paths = {0};
+    SCOPED(text_list_fini) struct text_list paths = {};
     if (!list_paths(flush, &paths))
         return buffer_refuse(error, "cannot read %s: %s", flush->mounts, strerror(errno));
     pid_t *children = allocate_or_refuse(paths.count * sizeof *children, error);

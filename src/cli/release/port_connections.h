@@ -5,7 +5,6 @@
 #ifndef CLI_PORT_CONNECTIONS_H
 #define CLI_PORT_CONNECTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns whether the local `port` has a connection, at any address, that the server has not closed.

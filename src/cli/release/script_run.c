@@ -63,7 +63,7 @@ static void hand_over(int reader)
     const struct process_group_options options = {
         .command = "exec systemd-run --quiet --collect --scope setsid --fork cat",
         .output = STDOUT_FILENO};
-    struct process_group group = {0};
+    struct process_group group = {};
     if (dup2(reader, STDIN_FILENO) < 0)
         return;
     if (!process_group_start(&group, &options))
@@ -102,7 +102,7 @@ static int start(struct process_group *group, const char *script, const char *ve
 bool script_run(const char *script, const char *version, int64_t timeout,
                 struct script_output *output, struct buffer *error)
 {
-    struct process_group group = {0};
+    struct process_group group = {};
     bool is_in_unit = getenv("LISTEN_FDS") != NULL;
     hide_unit_variables();
     signal(SIGPIPE, SIG_IGN); /* Losing the journal must not end the script halfway. */

@@ -20,7 +20,7 @@ static const struct rpc_member *read_own_member(struct member_list *list, struct
 {
     const struct client_options options = {.address = AGENT_ADDRESS, .auth_key = ""};
     struct rpc_open_failure failure;
-    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    SCOPED(pair_list_fini) struct pair_list agent = {};
     SCOPED(client_close)
     struct rpc_client *client =
         client_open(&options, loop_now() + DEPLOY_DRAIN_MIN_NS, &failure, error, IGNORED_ERROR);
@@ -46,7 +46,7 @@ bool shutdown_drain_finish(const struct setup_options *options, struct buffer *e
 {
     (void)options;
     uint64_t began = loop_now();
-    SCOPED(member_list_fini) struct member_list list = {0};
+    SCOPED(member_list_fini) struct member_list list = {};
     const struct rpc_member *self = read_own_member(&list, error);
     while (loop_now() - began < DEPLOY_DRAIN_MIN_NS)
         poll(NULL, 0, STEP_MS);

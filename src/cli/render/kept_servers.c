@@ -37,7 +37,7 @@ static size_t count_mentions(struct span text, const struct rpc_member *member)
 
 static bool render_no_members(const struct file_update *update, struct buffer *out)
 {
-    return member_template_render(update->template, &(struct member_list){0}, update->escape, out,
+    return member_template_render(update->template, &(struct member_list){}, update->escape, out,
                                   NULL);
 }
 
@@ -84,7 +84,7 @@ static bool may_be_listed(const struct file_update *update, const struct rpc_mem
     struct template_block block;
     for (size_t position = 0; member_template_next_block(update->template, &position, &block);)
         if (block.service.size == 0 ||
-            member_health_find_service(&health, block.service, &(struct service){0}))
+            member_health_find_service(&health, block.service, &(struct service){}))
             return true;
     return false;
 }

@@ -205,7 +205,7 @@ size_t sole_instance_find(const struct member_list *list, struct span service)
 {
     size_t found = list->count;
     for (size_t i = 0; i < list->count; i++) {
-        if (!find_instance(&list->members[i], service, &(struct service){0}))
+        if (!find_instance(&list->members[i], service, &(struct service){}))
             continue;
         if (found < list->count)
             return list->count;

@@ -459,7 +459,7 @@ static bool add_key_of_condition(struct tag_keys *keys, const struct member_cond
  * that service. */
 bool member_template_find_tag_keys(const struct member_template *template, struct tag_keys *keys)
 {
-    *keys = (struct tag_keys){0};
+    *keys = (struct tag_keys){};
     tag_keys_add(keys, span_text(MAINTENANCE_TAG)); /* these two affect every service */
     tag_keys_add(keys, span_text(HEALTH_TAG));
     for (size_t i = 0; i < template->condition_count; i++)
@@ -499,7 +499,7 @@ bool member_template_next_block(const struct member_template *template, size_t *
     if (*position == template->count)
         return false;
     const struct part *each = &template->parts[(*position)++];
-    *block = (struct template_block){0};
+    *block = (struct template_block){};
     for (size_t i = 0; i < each->condition_count && block->service.size == 0; i++) {
         const struct member_condition *condition = &template->conditions[each->first_condition + i];
         if (member_field_is_service(condition->field) && !condition->negated)
@@ -556,7 +556,7 @@ static void append_value(struct buffer *out, const struct rpc_member *member,
 static struct service service_of(const struct rpc_member *member, const struct part *part)
 {
     struct member_health health = member_health_of(member);
-    struct service service = {0};
+    struct service service = {};
     member_health_find_service(&health, part->text, &service);
     return service;
 }
@@ -759,7 +759,7 @@ bool member_template_render_empty(struct span text, struct buffer *out, struct b
     struct member_template *template = member_template_new(text, NULL, error);
     if (!template)
         return false;
-    bool good = member_template_render(template, &(struct member_list){0}, ESCAPE_WORD, out, NULL);
+    bool good = member_template_render(template, &(struct member_list){}, ESCAPE_WORD, out, NULL);
     member_template_free(template);
     return good || buffer_refuse(error, "out of memory");
 }

@@ -201,7 +201,7 @@ static void append_with_checksum(const struct rendered_file *file, struct span c
 {
     buffer_append_span(out, contents);
     buffer_printf(out, "\n%s %016" PRIx64 "\n", file->checksum,
-                  siphash(&(struct siphash_key){0}, contents));
+                  siphash(&(struct siphash_key){}, contents));
 }
 
 static size_t checksum_line_size(const struct rendered_file *file)

@@ -203,7 +203,7 @@ static int execute(const struct drained_run *run, struct rpc_client **client, st
     const struct process_group_options options = {
         .command = run->command,
         .output = run->options->json_output ? STDERR_FILENO : STDOUT_FILENO};
-    struct process_group group = {0};
+    struct process_group group = {};
     for (uint64_t drained_at = loop_now(); !stop_signal && must_hold_back(run, drained_at);) {
         poll(NULL, 0, STEP_NS / NANOSECONDS_PER_MS);
         keep_drain(run, client);

@@ -33,7 +33,7 @@ static const struct rpc_member *write_names(struct buffer *out, const struct res
 /* Writes the health filters together with the user's, which win if they have the same key. */
 static bool write_tags(struct buffer *out, struct span given, struct span service)
 {
-    SCOPED(text_map_fini) struct text_map map = {0};
+    SCOPED(text_map_fini) struct text_map map = {};
     char service_key[sizeof SERVICE_TAG_PREFIX + SERVICE_NAME_SIZE_MAX];
     struct rpc_walker walker;
     struct span key, pattern;
@@ -52,7 +52,7 @@ static bool write_tags(struct buffer *out, struct span given, struct span servic
 bool service_query_restrict(struct rpc_query *query, const char *service, struct rpc_client *client,
                             struct buffer *storage, struct buffer *error)
 {
-    SCOPED(responders_fini) struct responders responders = {0};
+    SCOPED(responders_fini) struct responders responders = {};
     struct rpc_query by_tags = *query;
     struct service instance;
     BUFFER(wanted, RPC_ANSWER_SIZE_MAX);

@@ -99,7 +99,7 @@ static bool append_node_option(struct buffer *option, struct buffer *error)
 {
     const struct client_options options = {.address = AGENT_ADDRESS, .auth_key = ""};
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);
-    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    SCOPED(pair_list_fini) struct pair_list agent = {};
     if (!client || !client_read_section(client, "agent", &agent, error))
         return false;
     const struct span name = section_find(&agent, "name");

@@ -13,12 +13,12 @@
 #define SANDBOX_FILE   "/etc/systemd/system/serf.service.d/sandbox.conf"
 #define SANDBOX_TARGET "/share/cserf/sandbox.conf" /* under the prefix */
 #define LOOPBACK       "127.0.0.1:7946"
-#define STOP_FIRST     "run \"sudo systemctl disable --now serf\" so that it cannot start without a key"
+#define STOP_FIRST "run \"sudo systemctl disable --now serf\" so that it cannot start without a key"
 
 /* Sets `*value` to NULL if the file does not exist. */
 static bool read_json(const char *path, json_t **value, struct buffer *error)
 {
-    SCOPED(file_state_fini) struct file_state file = {0};
+    SCOPED(file_state_fini) struct file_state file = {};
     *value = NULL;
     if (!file_state_read(path, &file, error))
         return false;
@@ -97,7 +97,7 @@ static bool refuse_own_cluster(struct setup *setup)
                 "configure it, " STOP_FIRST ", and remove that setting",
                 SPAN_PRINT(origin), keys[i]);
     }
-    SCOPED(member_list_fini) struct member_list members = {0};
+    SCOPED(member_list_fini) struct member_list members = {};
     SCOPED(client_close)
     struct rpc_client *client =
         rpc_client_open(RPC_ADDRESS_DEFAULT, "", IGNORED_ERROR, IGNORED_ERROR);
@@ -158,7 +158,7 @@ static bool check_address(struct setup *setup, const json_t *settings)
 static bool plan_sandbox(struct setup *setup, bool is_first_setup)
 {
     const char *target = FORMATTED("%s" SANDBOX_TARGET, setup->prefix);
-    SCOPED(file_state_fini) struct file_state link = {0};
+    SCOPED(file_state_fini) struct file_state link = {};
     if (!file_state_read(SANDBOX_FILE, &link, setup->error))
         return false;
     bool is_shipped =
@@ -256,7 +256,7 @@ static bool write_files(struct setup *setup, const json_t *settings, const struc
 bool cluster_member_start(struct setup *setup, const json_t *settings,
                           const struct join_token *token, struct span cluster)
 {
-    SCOPED(pair_list_fini) struct pair_list info = {0};
+    SCOPED(pair_list_fini) struct pair_list info = {};
     if (!check_address(setup, settings))
         return false;
     if (!write_files(setup, settings, token, cluster))

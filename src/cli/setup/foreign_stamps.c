@@ -65,7 +65,7 @@ static bool is_safe_to_write(const char *path)
 /* `setting` is the path of a snapshot or a tags file, or NULL. */
 static bool plan_file(struct setup *setup, const json_t *setting, struct span cluster)
 {
-    SCOPED(file_state_fini) struct file_state file = {0};
+    SCOPED(file_state_fini) struct file_state file = {};
     BUFFER(name, CHANGE_FILE_SIZE_MAX);
     BUFFER(kept, CHANGE_FILE_SIZE_MAX);
     if (json_string_length(setting) == 0)

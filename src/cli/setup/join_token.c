@@ -79,7 +79,7 @@ static bool decode(const char *digits, struct join_token *token)
 bool join_token_parse(const char *text, struct join_token *token, struct buffer *error)
 {
     const char *start = strstr(text, JOIN_TOKEN_PREFIX);
-    *token = (struct join_token){0};
+    *token = (struct join_token){};
     if (!start)
         return buffer_refuse(error, "expected a token, which starts with \"" JOIN_TOKEN_PREFIX
                                     "\"; " HOW_TO_COPY);
@@ -95,7 +95,7 @@ bool join_token_parse(const char *text, struct join_token *token, struct buffer 
 bool join_token_parse_key(struct span text, struct join_token *token)
 {
     SECRET_BUFFER(key, JOIN_TOKEN_SIZE_MAX);
-    *token = (struct join_token){0};
+    *token = (struct join_token){};
     return base64_read(secret_text(text), &key, IGNORED_ERROR) &&
            join_token_set_key(token, buffer_span(&key));
 }
@@ -107,7 +107,7 @@ static bool has_token(struct span text)
 
 static bool has_key_or_token(struct span text)
 {
-    return has_token(text) || join_token_parse_key(text, &(struct join_token){0});
+    return has_token(text) || join_token_parse_key(text, &(struct join_token){});
 }
 
 bool join_token_read(struct join_token *token, struct buffer *error)

@@ -22,7 +22,7 @@ static bool is_candidate(const struct interface_table *table, const struct inter
 static bool is_private(struct interface_address entry)
 {
     return !address_is_public(&entry.address) &&
-           private_address_choose(&(struct interface_table){&entry, 1}, &(struct endpoint){0});
+           private_address_choose(&(struct interface_table){&entry, 1}, &(struct endpoint){});
 }
 
 static bool is_on_private_network(const struct interface_table *table,
@@ -104,13 +104,13 @@ static bool is_outdated_choice(const struct interface_table *table, const char *
 {
     struct subnet subnet;
     if (!subnet_is_meant(span_text(stored)) ||
-        !subnet_read(span_text(stored), &subnet, &(uint16_t){0}, IGNORED_ERROR))
+        !subnet_read(span_text(stored), &subnet, &(uint16_t){}, IGNORED_ERROR))
         return false;
     const char *ours = FORMATTED("%s/%u", ADDRESS_TEXT(&subnet.address), subnet.prefix_length);
     bool names_machine = subnet.prefix_length + 1 >= 8 * subnet.address.address_size ||
                          strcmp(ours, SUBNET_TEXT(&subnet)) != 0;
     return strcmp(stored, ours) == 0 && names_machine &&
-           !subnet_address_choose(table, &subnet, NULL, &(struct endpoint){0});
+           !subnet_address_choose(table, &subnet, NULL, &(struct endpoint){});
 }
 
 static bool choose_for_seed(const struct interface_table *table, const struct endpoint *seed,
@@ -136,8 +136,8 @@ static void offer_alternatives(const struct interface_table *table,
 bool member_address_choose(const char *given, const struct endpoint *seed, json_t *settings,
                            struct buffer *error)
 {
-    SCOPED(interface_table_fini) struct interface_table table = {0};
-    struct endpoint address = {0};
+    SCOPED(interface_table_fini) struct interface_table table = {};
+    struct endpoint address = {};
     const char *stored = json_string_value(json_object_get(settings, "bind"));
     if (!interface_table_read(&table, error))
         return false;
@@ -162,6 +162,6 @@ bool member_address_choose(const char *given, const struct endpoint *seed, json_
 
 bool member_address_is_local(const struct endpoint *address)
 {
-    SCOPED(interface_table_fini) struct interface_table table = {0};
+    SCOPED(interface_table_fini) struct interface_table table = {};
     return interface_table_read(&table, IGNORED_ERROR) && interface_table_find(&table, address);
 }

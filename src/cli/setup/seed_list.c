@@ -40,7 +40,7 @@ bool seed_list_parse(struct seed_list *list, const char *text, struct buffer *er
         struct span word = take_field(&rest, ", \t\r\n");
         if (word.size == 0)
             continue;
-        if (!is_seed(word) && join_token_parse_key(word, &(struct join_token){0}))
+        if (!is_seed(word) && join_token_parse_key(word, &(struct join_token){}))
             return buffer_refuse(error, "-seeds contains a key; pass that on standard input");
         if (!is_seed(word)) {
             buffer_append_text(error, "invalid seed node ");

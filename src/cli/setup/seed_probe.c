@@ -54,7 +54,7 @@ static enum stream_progress exchange_state(int peer, struct wire_codec *codec,
     BUFFER(message, REQUEST_SIZE_MAX);
     BUFFER(sealed, REQUEST_SIZE_MAX);
     message_write(&message, MESSAGE_PUSH_PULL, &push_pull_header_structure,
-                  &(struct push_pull_header){0});
+                  &(struct push_pull_header){});
     if (!stream_seal(codec, NULL, buffer_span(&message), &sealed) ||
         send(peer, sealed.data, sealed.size, MSG_NOSIGNAL) < 0)
         return STREAM_MORE;
@@ -74,7 +74,7 @@ static enum stream_progress exchange_state(int peer, struct wire_codec *codec,
  * member advertises it, as with a load balancer. A cserf member lists itself first. */
 static struct endpoint find_responder(struct push_pull_reader state, const struct endpoint *seed)
 {
-    struct endpoint first = {0}, address;
+    struct endpoint first = {}, address;
     for (struct push_node_state member; push_pull_next(&state, &member);) {
         if (member.state > NODE_SUSPECT ||
             !endpoint_from_bytes(&address, member.address, member.port))
@@ -137,7 +137,7 @@ static bool probe_udp(const struct endpoint *seed, struct wire_codec *codec, str
     for (int i = 0; i < PINGS && !answered; i++)
         answered = send(peer, sealed.data, sealed.size, 0) > 0 &&
                    rpc_wait_for(peer, POLLIN, loop_now() + TIMEOUT_NS / PINGS) == 0 &&
-                   recv(peer, &(char){0}, 1, 0) > 0;
+                   recv(peer, &(char){}, 1, 0) > 0;
     close(peer);
     return answered || buffer_refuse(error, "the UDP port is closed, although TCP works; open the "
                                             "port for both in the firewall");
@@ -162,7 +162,7 @@ enum seed_answer seed_probe(const struct endpoint *seed, struct span key, const 
     uint8_t entropy[RANDOM_SEED_SIZE];
     struct random random;
     struct wire_codec codec;
-    *holder = (struct endpoint){0};
+    *holder = (struct endpoint){};
     if (getrandom(entropy, sizeof entropy, 0) != sizeof entropy) {
         buffer_printf(error, "getrandom: %s", strerror(errno));
         return SEED_SILENT;

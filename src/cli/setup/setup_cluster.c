@@ -13,8 +13,8 @@ static bool complete_token(struct setup *setup, struct join_token *token, struct
     cluster_member_add_seeds(setup, token);
     const struct endpoint *self = &token->seeds[0];
     return !member_address_is_local(self) ||
-           seed_probe(self, join_token_key(token), "", &(struct endpoint){0}, NULL,
-                      IGNORED_ERROR) == SEED_ACCEPTS ||
+           seed_probe(self, join_token_key(token), "", &(struct endpoint){}, NULL, IGNORED_ERROR) ==
+               SEED_ACCEPTS ||
            buffer_refuse(error,
                          "a token would not work, because the agent has a label, does not use "
                          "the key in " KEYRING_FILE ", or cannot be reached at %s",
@@ -35,7 +35,7 @@ static bool generate_key(struct setup *setup, const json_t *settings, struct joi
 static bool create_cluster(struct setup *setup)
 {
     SCOPED(json_decrefp) json_t *settings = NULL;
-    struct join_token token = {0};
+    struct join_token token = {};
     BUFFER(problem, CLI_ERROR_SIZE_MAX);
     if (!cluster_member_load(setup, &settings) || !cluster_member_read_key(setup, NULL, &token))
         return false;
@@ -64,7 +64,7 @@ bool setup_cluster(const struct setup_options *options, struct buffer *error)
 
 static bool print_token(struct setup *setup)
 {
-    struct join_token token = {0};
+    struct join_token token = {};
     if (!installed_agent_require(setup) || !cluster_member_read_key(setup, NULL, &token))
         return false;
     if (token.key_size == 0)

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define JOIN_TIMEOUT_NS (30 * NANOSECONDS_PER_S)
-#define NEXT_STEP       "Next, declare what runs here with \"sudo serf setup service NAME CHECK\".\n"
+#define NEXT_STEP "Next, declare what runs here with \"sudo serf setup service NAME CHECK\".\n"
 
 struct join {
     struct setup *setup;
@@ -46,7 +46,7 @@ static void join_fini(struct join *join)
 static bool is_own_address(const struct join *join, const struct endpoint *address)
 {
     struct endpoint advertised =
-        join->setup->self ? gossip_address(join->setup->self) : (struct endpoint){0};
+        join->setup->self ? gossip_address(join->setup->self) : (struct endpoint){};
     return endpoint_is_loopback(address) || member_address_is_local(address) ||
            endpoint_equal(address, &advertised);
 }
@@ -58,7 +58,7 @@ static bool probe_address(struct join *join, const struct endpoint *address)
     json_t *configured = installed_agent_setting(join->setup, "node_name", &SPAN_EMPTY);
     const json_t *edited = json_object_get(join->settings, "node_name");
     const char *name = text_or_empty(json_string_value(edited ? edited : configured));
-    struct endpoint holder = {0};
+    struct endpoint holder = {};
     enum seed_answer answer = SEED_SILENT;
     BUFFER(reason, CLI_ERROR_SIZE_MAX);
     if (is_own_address(join, address))
@@ -154,7 +154,7 @@ static void set_seeds(json_t *settings, const struct join_token *token)
  * forever if it is the last one left. */
 static bool remember_members(struct setup *setup, json_t *settings)
 {
-    struct join_token current = {0};
+    struct join_token current = {};
     cluster_member_add_seeds(setup, &current);
     set_seeds(settings, &current);
     if (!installed_agent_plan(setup, CLUSTER_FILE, settings))
@@ -198,7 +198,7 @@ static const struct endpoint *find_network(const struct join *join)
          seed++)
         for (const struct endpoint *at = seed->addresses;
              at < seed->addresses + seed->address_count; at++) {
-            if (endpoint_is_loopback(at) || !route_source(at, &(struct endpoint){0}))
+            if (endpoint_is_loopback(at) || !route_source(at, &(struct endpoint){}))
                 continue;
             if (member_address_is_local(at))
                 return at;
@@ -295,7 +295,7 @@ static bool join_cluster(struct setup *setup)
     struct join join = {.setup = setup,
                         .problems = {.maximum = CLI_ERROR_SIZE_MAX},
                         .members = {.maximum = DECOMPRESSED_MAX}};
-    struct join_token own = {0};
+    struct join_token own = {};
     bool has_seeds = setup->options->seeds != NULL;
     if (!cluster_member_load(setup, &join.settings))
         return false;

@@ -24,7 +24,7 @@
 static void warn_about_listener(struct setup *setup, const char *address)
 {
     int connection = rpc_dial(address, loop_now() + 2 * NANOSECONDS_PER_S,
-                              &(struct rpc_open_failure){0}, IGNORED_ERROR);
+                              &(struct rpc_open_failure){}, IGNORED_ERROR);
     if (connection >= 0)
         close(connection);
     else
@@ -66,7 +66,7 @@ static void report_service(struct setup *setup, struct buffer *problem)
 {
     const char *name = setup->options->name;
     struct buffer *out = &setup->report;
-    struct service service = {0};
+    struct service service = {};
     struct endpoint address = gossip_address(setup->self);
     instance_find(setup->self, name, &service);
     address.port = service.port;

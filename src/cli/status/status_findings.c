@@ -26,7 +26,7 @@ static const char *text_of(const json_t *finding, const char *key)
  * to belong to the last clause, which is often a reason or a check's output. */
 static void write_time(const json_t *finding, struct styled_text *text)
 {
-    struct tm then = {0}, today;
+    struct tm then = {}, today;
     unsigned properties = finding_kind_named(text_of(finding, "kind"))->properties;
     time_t now = time(NULL);
     char moment[48];

@@ -103,7 +103,7 @@ bool status_report_fetch(struct status_report *report, struct rpc_client *client
                          struct buffer *error)
 {
     struct span answer;
-    SCOPED(pair_list_fini) struct pair_list sections = {0};
+    SCOPED(pair_list_fini) struct pair_list sections = {};
     *report = (struct status_report){.stats = {.maximum = RPC_ANSWER_SIZE_MAX}};
     if (!client_read_members(client, &report->members, error) ||
         !rpc_client_call(client, RPC_STATS, NULL, RPC_ANSWER_TIMEOUT_NS, &answer, error))

@@ -234,7 +234,7 @@ static void show(const struct buffer *text, size_t height)
 
 static void draw(struct screen *screen)
 {
-    struct winsize size = {0};
+    struct winsize size = {};
     BUFFER(out, SCREEN_SIZE_MAX);
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0 || size.ws_row == 0)
         size = (struct winsize){.ws_col = 80, .ws_row = 24};

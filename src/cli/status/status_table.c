@@ -150,7 +150,7 @@ static void write_member(const struct rpc_member *member, uint64_t now,
 static void write_details(const struct rpc_member *member, uint64_t now, struct styled_text *text)
 {
     char age[AGE_SIZE];
-    SCOPED(pair_list_fini) struct pair_list tags = {0};
+    SCOPED(pair_list_fini) struct pair_list tags = {};
     BUFFER(address, MEMBER_ADDRESS_SIZE_MAX);
     member_append_address(&address, member);
     pair_list_read(&tags, member->tags, false, IGNORED_ERROR);

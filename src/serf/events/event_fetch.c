@@ -233,7 +233,7 @@ void event_fetch_write_request(struct serf *serf, uint32_t stream, struct buffer
     if (stream == event_fetch_stream(serf))
         summary = (struct event_summary){.next = requested_cursor(serf->fetch),
                                          .limit = serf->fetch->limit};
-    event_slice_write(serf, &(struct event_slice){0}, serf->clocks.event, &summary, out);
+    event_slice_write(serf, &(struct event_slice){}, serf->clocks.event, &summary, out);
 }
 
 static void resume(struct serf *serf, const struct fetch_input *input)

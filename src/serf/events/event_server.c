@@ -73,8 +73,8 @@ bool event_server_is_needed(const struct serf *serf)
 void event_server_write_reply(struct serf *serf, struct span request, struct buffer *out)
 {
     struct serf_push_pull state;
-    struct event_summary theirs, ours = {0};
-    struct event_slice slice = {0};
+    struct event_summary theirs, ours = {};
+    struct event_slice slice = {};
     if (event_summary_read_state(request, &state, &theirs) && theirs.limit > 0) {
         size_t limit = theirs.limit < EVENT_SLICE_BYTES_MAX ? theirs.limit : EVENT_SLICE_BYTES_MAX;
         slice = event_slice_select(serf, &theirs, theirs.next, limit);
@@ -85,7 +85,7 @@ void event_server_write_reply(struct serf *serf, struct span request, struct buf
         else if (theirs.next.id_ltime != SLICE_CURSOR_END) /* or the sweep is still to come */
             event_server_release(serf, theirs.name);
         if (!event_server_admit(serf, &slice)) {
-            slice = (struct event_slice){0};
+            slice = (struct event_slice){};
             ours.next = theirs.next;
         }
     }

@@ -22,7 +22,7 @@ struct serf;
  * contradict it. Beyond the second, the ages are enough. An age omits the time that an event spends
  * in a paused process or a suspended machine, so the bounds must be longer than those last. */
 #define STAMP_LEAD_DOUBTFUL_US (10 * NANOSECONDS_PER_MINUTE / NANOSECONDS_PER_US)
-#define STAMP_LEAD_ABSURD_US   (UINT64_C(180) * 24 * 60 * NANOSECONDS_PER_MINUTE / NANOSECONDS_PER_US)
+#define STAMP_LEAD_ABSURD_US (UINT64_C(180) * 24 * 60 * NANOSECONDS_PER_MINUTE / NANOSECONDS_PER_US)
 
 enum stamp_source {
     STAMPS_OWN,  /* no state has arrived yet */

@@ -50,7 +50,7 @@ static bool read_port(struct span text, const struct address_parts *parts,
 static bool read_host(struct span text, struct join_address *address, struct span *host,
                       struct buffer *error)
 {
-    struct address_parts parts = {0};
+    struct address_parts parts = {};
     if (!skip_member_name(&text, error))
         return false;
     if (bare_address_is_v6(text))

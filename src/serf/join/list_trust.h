@@ -20,7 +20,6 @@
 #include "member_list_state.h"
 #include "time_units.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct join;

@@ -71,7 +71,7 @@ static void free_addresses(struct address_list *list)
     for (uint32_t i = 0; i < list->count; i++)
         free(list->texts[i]);
     free(list->texts);
-    *list = (struct address_list){0};
+    *list = (struct address_list){};
 }
 
 /* If memory runs out, the list is truncated and an error is logged. */

@@ -7,7 +7,6 @@
 
 #include "time_units.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define OVERLAY_BURST (20 * NANOSECONDS_PER_MS)

@@ -22,7 +22,6 @@
 #ifndef SERF_OVERLAY_TOPOLOGY_H
 #define SERF_OVERLAY_TOPOLOGY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct serf;

@@ -51,7 +51,7 @@ static void release_target(struct serf *serf, struct direct_query *direct, uint3
         return;
     intern_release(serf->core.pool, target->name);
     intern_release(serf->core.pool, target->fallback);
-    *target = (struct direct_target){0};
+    *target = (struct direct_target){};
     direct->pending--;
 }
 
@@ -142,7 +142,7 @@ void direct_query_announce_clock(struct serf *serf)
                                         .source_node =
                                             member_name(&serf->core.table, serf->core.self),
                                         .name = span_text(SERF_PING_QUERY)};
-    write_copy(&message, (struct serf_query_parameters){0}, query, span_text(""));
+    write_copy(&message, (struct serf_query_parameters){}, query, span_text(""));
     if (message.failed)
         return;
     lamport_witness(&serf->clocks.query, query.ltime);

@@ -173,7 +173,7 @@ void indirect_probe_fini(struct swim *swim)
 void indirect_probe_check_invariants(const struct swim *swim)
 {
     const struct indirect_probes *probes = &swim->indirect_probe;
-    struct source_usage usage = {0};
+    struct source_usage usage = {};
     EACH_NUMBERED (const struct indirect_probe, probe, &probes->by_sequence) {
         assert(timer_armed(&probe->timer));
         usage.held[probe->requester.bucket]++;

@@ -38,7 +38,7 @@ static void on_probe(struct swim *swim, struct identity_probe *probe,
         return;
     }
     if (rejection)
-        *rejection = (struct rejection){0};
+        *rejection = (struct rejection){};
     intern_release(swim->core->pool, probe->identity);
     probe->identity = NULL;
 }

@@ -64,9 +64,9 @@ static void note_single_omission(struct swim *swim, const struct endpoint *from)
 static void note_listed_by(struct swim *swim, const struct endpoint *peer)
 {
     struct listing_check *check = &swim->listing_check;
-    check->unpinged = (struct omitting_peer){0};
+    check->unpinged = (struct omitting_peer){};
     if (endpoint_equal(peer, &check->single.address))
-        check->single = (struct omitting_peer){0};
+        check->single = (struct omitting_peer){};
     publish(swim);
 }
 
@@ -121,7 +121,7 @@ void listing_check_on_agreement(struct swim *swim, const struct endpoint *peer)
 
 void listing_check_on_ping(struct swim *swim, const struct ping_message *ping)
 {
-    struct endpoint sender = {0};
+    struct endpoint sender = {};
     if (swim->listing_check.unpinged.since == 0 && swim->listing_check.single.since == 0)
         return;
     if (!swim->listing_check.single.lacks_large_meta)
@@ -150,14 +150,14 @@ void listing_check_on_tick(struct swim *swim)
     if (check->unpinged.since == 0 && check->single.since == 0)
         return;
     if (core_other_live_count(swim->core) == 0)
-        check->unpinged = (struct omitting_peer){0};
+        check->unpinged = (struct omitting_peer){};
     if (check->single.since > 0 &&
         (check->single_member >= table->slot_count ||
          !member_is_live(member_at(table, check->single_member)) ||
          !member_is_at(table, check->single_member, &check->single.address)))
-        check->single = (struct omitting_peer){0};
+        check->single = (struct omitting_peer){};
     if (check->single.lacks_large_meta && !needs_large_meta(swim))
-        check->single = (struct omitting_peer){0};
+        check->single = (struct omitting_peer){};
     repeat_if_due(swim, &check->unpinged, UNPINGED_REPLIES);
     repeat_if_due(swim, &check->single, SINGLE_REPLIES);
     publish(swim);

@@ -134,13 +134,13 @@ static void reset_test(struct path_check *check, enum path_test test)
 {
     if (test == PATH_TEST_UDP || test == PATH_TEST_LOSS) {
         if (check->tests[test].confirmed) /* the pings of a fault that is over are not loss */
-            check->pings = (struct ping_window){0};
-        check->tests[test] = (struct path_test_state){0};
+            check->pings = (struct ping_window){};
+        check->tests[test] = (struct path_test_state){};
     } else {
         check->tests[test] = (struct path_test_state){.wanted = check->tests[test].wanted};
     }
     if (test == PATH_TEST_UDP) {
-        check->by_helpers = check->by_tcp = (struct path_detour){0};
+        check->by_helpers = check->by_tcp = (struct path_detour){};
         check->heard = check->heard_before_cycle = 0;
     }
 }
@@ -218,7 +218,7 @@ static void send_tcp_ping(struct swim *swim, struct path_check *check, enum path
     if (!swim->config.tcp_pings ||
         identity_of(check->identity)->versions[VSN_PROTOCOL_MAX] < MEMBERLIST_SINCE_TCP_PING) {
         check->tests[PATH_TEST_TCP] = check->tests[PATH_TEST_LARGE_TCP] =
-            (struct path_test_state){0};
+            (struct path_test_state){};
         return;
     }
     /* The end of the cycle closes the stream before its own deadline. */
@@ -307,7 +307,7 @@ static void judge_detour(struct path_detour *detour, bool answered)
     detour->misses = answered ? 0 : detour->misses + 1;
     detour->answers += answered;
     if (detour->misses >= DETOUR_MISSES_MAX)
-        *detour = (struct path_detour){0};
+        *detour = (struct path_detour){};
 }
 
 static void judge_silence(struct swim *swim, struct path_check *check, struct ping_summary pings)
@@ -323,7 +323,7 @@ static void judge_silence(struct swim *swim, struct path_check *check, struct pi
     uint32_t silent_pings = is_lossy ? SILENT_PINGS_LOSSY : SILENT_PINGS;
     fail_test(swim, state, silent_pings / CYCLE_PINGS);
     if (state->confirmed)
-        check->tests[PATH_TEST_LOSS] = (struct path_test_state){0};
+        check->tests[PATH_TEST_LOSS] = (struct path_test_state){};
 }
 
 /* Returns how many answered pings in a row show that a path no longer loses any. Where the result

@@ -26,7 +26,7 @@ struct path_census {
 static struct path_census take_census(const struct swim *swim, enum path_test test)
 {
     const struct path_checks *checks = path_check_all(swim);
-    struct path_census census = {0};
+    struct path_census census = {};
     for (uint32_t i = 0; i < checks->count; i++) {
         const struct path_test_state *state = &checks->items[i]->tests[test];
         bool failing = state->failures > 0 && state->since > checks->passed_at[test];

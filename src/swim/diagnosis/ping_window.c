@@ -21,7 +21,7 @@ bool ping_window_ack(struct ping_window *window, uint32_t sequence)
 
 struct ping_summary ping_window_summary(const struct ping_window *window)
 {
-    struct ping_summary summary = {0};
+    struct ping_summary summary = {};
     bool in_gap = false;
     for (uint64_t age = 1; age <= window->sent && age <= PING_WINDOW_SIZE; age++) {
         bool missing = window->unanswered[(window->sent - age) % PING_WINDOW_SIZE] != 0;

@@ -6,7 +6,6 @@
 #ifndef SWIM_PING_WINDOW_H
 #define SWIM_PING_WINDOW_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { PING_WINDOW_SIZE = 128 };

@@ -18,7 +18,7 @@ enum {
     SEARCH_DEPTH_MAX = 16, /* items examined in a size class of which only some fit */
 };
 
-_Static_assert(sizeof(struct broadcast) == 16, "a queued broadcast is 16 bytes");
+static_assert(sizeof(struct broadcast) == 16, "a queued broadcast is 16 bytes");
 
 struct broadcast_tier {
     uint64_t classes_in_use[BROADCAST_CLASSES / 64];
@@ -259,7 +259,7 @@ static void fill_from_tier(struct broadcast_queue *queue, uint32_t t, struct fil
             break;
         uint32_t number = take_from_class(queue, tier, class, space);
         if (number == BROADCAST_NONE) {
-            class --;
+            class--;
             if (class < 0)
                 break;
             continue;

@@ -9,7 +9,6 @@
 #ifndef SWIM_BROADCAST_QUEUE_H
 #define SWIM_BROADCAST_QUEUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

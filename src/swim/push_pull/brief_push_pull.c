@@ -25,7 +25,7 @@ struct list {
 static struct list sum_list(struct swim *swim)
 {
     const struct member_table *table = &swim->core->table;
-    const struct list none = {0};
+    const struct list none = {};
     if (!swim->hooks.user_list_sum || table->state_count[NODE_SUSPECT] > 0 ||
         swim_has_only_short_state(swim))
         return none;
@@ -41,7 +41,7 @@ static struct list sum_list(struct swim *swim)
                              &swim->scratch);
         if (record->incarnation == 0 || swim->scratch.failed)
             return none;
-        list.sum += siphash(&(struct siphash_key){0}, buffer_span(&swim->scratch));
+        list.sum += siphash(&(struct siphash_key){}, buffer_span(&swim->scratch));
         list.size += swim->scratch.size;
     }
     if (swim->config.list_sums_collide)

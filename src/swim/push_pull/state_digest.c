@@ -44,7 +44,7 @@ static uint64_t sum_members(const struct swim *swim)
         if (!member_is_live(member_at(table, member)))
             continue;
         const struct identity *identity = member_identity(table, member);
-        struct siphash_key key = {0};
+        struct siphash_key key = {};
         key.k0 = siphash(&key, identity_name(identity));
         sum += siphash(&key, identity_meta(identity));
     }

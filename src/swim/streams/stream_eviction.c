@@ -45,7 +45,7 @@ static struct swim_stream *largest_in(const struct swim *swim, uint32_t bucket)
 bool stream_evict_for(struct swim *swim, const struct endpoint *from)
 {
     assert(stream_table_is_full(swim));
-    struct source_usage usage = {0};
+    struct source_usage usage = {};
     EACH_NUMBERED (const struct swim_stream, stream, stream_table_all(swim))
         usage.held[bucket_of(swim, &stream->remote)] += is_unfinished(stream);
     struct swim_stream *oldest = oldest_in(swim, source_usage_heaviest(&usage));
@@ -68,7 +68,7 @@ bool stream_evict_over_budget(struct swim *swim, struct swim_stream *current)
 {
     assert(current->stage == STREAM_STAGE_READING);
     while (stream_table_is_over_budget(swim)) {
-        struct source_usage usage = {0};
+        struct source_usage usage = {};
         EACH_NUMBERED (const struct swim_stream, stream, stream_table_all(swim))
             if (is_unfinished(stream))
                 usage.held[bucket_of(swim, &stream->remote)] += (uint32_t)stream->buffered;

@@ -24,7 +24,7 @@ static size_t take(struct byte_queue *queue, size_t offset, size_t most)
 
 static void pass_stream(size_t write_size, size_t read_size)
 {
-    struct byte_queue queue = {0};
+    struct byte_queue queue = {};
     for (size_t written = 0, taken = 0; taken < STREAM_SIZE;) {
         size_t size = STREAM_SIZE - written < write_size ? STREAM_SIZE - written : write_size;
         assert_true(byte_queue_append(&queue, span_make(stream + written, size)));
@@ -47,7 +47,7 @@ TEST(bytes_keep_their_order_whatever_the_sizes_of_writes_and_reads)
 
 TEST(a_finalized_queue_holds_no_memory)
 {
-    struct byte_queue queue = {0};
+    struct byte_queue queue = {};
     long before = memory_in_use();
     for (int i = 0; i < 100; i++)
         assert_true(byte_queue_append(&queue, span_make(stream, 1000)));

@@ -89,5 +89,5 @@ TEST(a_subnet_contains_the_addresses_with_its_prefix_and_family)
     assert_false(contains("fd00::1/128", "10.0.0.1"));
     assert_true(contains("fd00:1::/64", "fd00:1::5"));
     assert_false(contains("fd00:1::/64", "fd00:1:0:1::5"));
-    assert_false(subnet_contains(&(struct subnet){0}, &(struct endpoint){0}));
+    assert_false(subnet_contains(&(struct subnet){}, &(struct endpoint){}));
 }

@@ -6,7 +6,7 @@
 
 TEST(keys_stay_sorted_and_unique_in_any_insertion_order)
 {
-    struct text_map map = {0};
+    struct text_map map = {};
     char key[16];
     for (int i = 0; i < 200; i++) {
         snprintf(key, sizeof key, "%03d", i * 37 % 100);
@@ -23,7 +23,7 @@ TEST(keys_stay_sorted_and_unique_in_any_insertion_order)
 
 TEST(only_the_exact_key_is_found)
 {
-    struct text_map map = {0};
+    struct text_map map = {};
     assert_null(text_map_find(&map, span_text("ab")));
     assert_true(text_map_set(&map, span_text("ab"), span_text("value")));
     assert_string_equal(text_map_find(&map, span_text("ab")), "value");
@@ -34,7 +34,7 @@ TEST(only_the_exact_key_is_found)
 
 TEST(only_the_exact_key_is_removed)
 {
-    struct text_map map = {0};
+    struct text_map map = {};
     text_map_remove(&map, span_text("a"));
     assert_true(text_map_set(&map, span_text("ab"), SPAN_EMPTY));
     assert_true(text_map_set(&map, SPAN_EMPTY, SPAN_EMPTY));

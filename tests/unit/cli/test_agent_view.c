@@ -30,7 +30,7 @@ TEST(an_agent_is_isolated_if_its_peers_have_failed_but_not_if_they_have_left)
 
 TEST(an_agent_that_restarts_without_its_peers_has_not_joined_and_later_is_isolated)
 {
-    struct agent_view view = {0};
+    struct agent_view view = {};
     assess(&view, "alive", 0);
     view.reconnected = true;
     assert_int_equal(assess(&view, NULL, AGENT_VIEW_REJOIN_NS - 1), MEMBER_LIST_NOT_JOINED);

@@ -62,7 +62,7 @@ static int dispatch_words(const char **argv)
     fflush(stderr);
     dup2(before, STDERR_FILENO);
     close(before);
-    rewind(file);
+    assert_int_equal(fseek(file, 0, SEEK_SET), 0);
     size_t size = fread(printed, 1, sizeof printed - 1, file);
     printed[size] = '\0';
     fclose(file);

@@ -7,7 +7,7 @@
 
 static struct job_health failing_after(uint64_t run_time)
 {
-    struct job_health health = {0};
+    struct job_health health = {};
     for (int i = 0; i < JOB_FAILURES_MAX; i++) {
         assert_false(health.is_failing);
         job_health_running(&health, run_time);
@@ -19,7 +19,7 @@ static struct job_health failing_after(uint64_t run_time)
 
 TEST(a_success_or_a_long_run_ends_the_series_of_failures)
 {
-    struct job_health health = {0};
+    struct job_health health = {};
     for (int i = 0; i < 4 * JOB_FAILURES_MAX; i++) {
         job_health_exited(&health, i % JOB_FAILURES_MAX != 0, S, 0);
         assert_false(health.is_failing);

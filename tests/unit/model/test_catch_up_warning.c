@@ -3,7 +3,7 @@
 
 #include "catch_up_warning.h"
 
-static const struct installed_release none = {0};
+static const struct installed_release none = {};
 static const struct installed_release missed = {
     .version = "v0", .stamp = 5, .mark = {5, "v0"}, .is_erased = false};
 static const struct installed_release marked = {

@@ -78,7 +78,7 @@ static struct disk {
 static void prepare_disk(unsigned packed)
 {
     struct disk *disk = &disks[packed];
-    struct turn_report report = {0};
+    struct turn_report report = {};
     char text[STAMP_TAG_VALUE_SIZE];
     disk->saved = (struct installed_release){
         .stamp = packed & 3, .mark.stamp = packed >> 2 & 3, .is_erased = packed >> 8};
@@ -165,7 +165,7 @@ static bool is_fit(union machine machine)
 /* A verdict changes the health that the other agents judge by, so they repeat it until it settles. */
 static struct view look(const struct search *search, const struct state *state)
 {
-    struct view view = {0};
+    struct view view = {};
     for (size_t i = 0; i < MACHINES; i++) {
         const union machine machine = state->machines[i];
         if (machine.presence != REAPED)
@@ -357,7 +357,7 @@ static void end_turns(struct state *state, enum phase phase)
 
 static void succeed(struct search *search, struct state state)
 {
-    struct deploy_reach extent = {0};
+    struct deploy_reach extent = {};
     for (size_t i = 0; i < MACHINES; i++) {
         const union machine machine = state.machines[i];
         if (machine.is_due || machine.in_turn)
@@ -436,7 +436,7 @@ TEST(no_history_breaks_a_promise_about_outdated_instances)
     assert_true(search.nodes && search.table);
     for (unsigned packed = 0; packed < sizeof disks / sizeof *disks; packed++)
         prepare_disk(packed);
-    reach(&search, "", (struct state){0});
+    reach(&search, "", (struct state){});
     for (; search.current < search.count; search.current++)
         explore(&search, search.nodes[search.current].state);
     print_message("%u states, %zu with an obsolete instance to keep out, and %zu catch-ups\n",

@@ -40,7 +40,7 @@ TEST(only_no_skip_gives_an_erased_instance_a_turn_and_only_from_a_live_mark)
 TEST(a_new_instance_is_outdated_unless_it_is_in_its_turn_or_cannot_save_stamps)
 {
     const struct stamped_instance peer = {.stamp = 1, .mark = 1, .alive = true, .healthy = true};
-    const struct stamped_instance fresh = {.saves_stamps = true}, forgetful = {0};
+    const struct stamped_instance fresh = {.saves_stamps = true}, forgetful = {};
     const struct stamped_instance in_turn = {.saves_stamps = true, .in_turn = true};
     assert_true(instance_is_outdated(&fresh, &peer, 1));
     assert_false(instance_is_outdated(&in_turn, &peer, 1));
@@ -155,7 +155,7 @@ static void look(const struct world *world, bool side, struct stamped_instance v
 {
     for (size_t i = 0; i < MACHINES; i++) {
         const struct machine *machine = &world->machines[i];
-        view[i] = (struct stamped_instance){0};
+        view[i] = (struct stamped_instance){};
         if (machine->side != side || machine->is_old_agent)
             continue;
         view[i] = installed_release_to_instance(&machine->disk.release);
@@ -218,7 +218,7 @@ static void conclude(struct world *world, const struct turn_request *poll)
 static void deploy(struct world *world, bool side)
 {
     struct deploy_reach reach = {.restricted = draw(world, 3) == 0};
-    struct deploy_mark kept = {0};
+    struct deploy_mark kept = {};
     char version[16];
     snprintf(version, sizeof version, "%u", ++world->deploys);
     uint64_t stamp = next_stamp(world, side);
@@ -256,7 +256,7 @@ static void catch_up(struct world *world, bool side)
     look(world, side, view);
     const struct stamped_instance *source = catch_up_source(view, MACHINES);
     const struct deploy_mark mark =
-        source ? world->machines[source - view].disk.release.mark : (struct deploy_mark){0};
+        source ? world->machines[source - view].disk.release.mark : (struct deploy_mark){};
     for (size_t i = 0; i < MACHINES; i++) {
         struct machine *machine = &world->machines[i];
         unsigned before = known_deploy(machine);

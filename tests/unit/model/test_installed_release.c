@@ -31,14 +31,14 @@ TEST(the_turn_of_an_unrestricted_deploy_keeps_the_later_of_two_marks)
 {
     assert_mark(after_turn(marked, keeping(20, 5, "v0"), "v2"), 10, "v1");
     assert_mark(after_turn(marked, keeping(20, 15, "missed"), "v2"), 15, "missed");
-    assert_mark(after_turn((struct installed_release){0}, keeping(20, 10, "v1"), "v2"), 10, "v1");
+    assert_mark(after_turn((struct installed_release){}, keeping(20, 10, "v1"), "v2"), 10, "v1");
 }
 
 TEST(any_other_turn_erases_the_mark)
 {
     assert_mark(after_turn(kept, (struct turn_request){.deploy = true, .stamp = 30}, "v3"), 0, "");
-    assert_mark(after_turn(kept, (struct turn_request){0}, "secret"), 0, "");
-    assert_string_equal(after_turn(kept, (struct turn_request){0}, "secret").version, "");
+    assert_mark(after_turn(kept, (struct turn_request){}, "secret"), 0, "");
+    assert_string_equal(after_turn(kept, (struct turn_request){}, "secret").version, "");
 }
 
 TEST(a_mark_that_is_invalid_or_not_earlier_than_the_turn_is_not_kept)
@@ -81,7 +81,7 @@ TEST(the_later_parts_of_a_joint_deploy_keep_the_mark_of_the_earliest)
 TEST(an_obsolete_mark_is_recorded_only_with_the_stamp_of_the_deploy_and_outlasts_later_turns)
 {
     struct installed_release release = {.version = "v2", .stamp = 20};
-    struct turn_report report = {0};
+    struct turn_report report = {};
     assert_false(
         installed_release_conclude(&release, &(struct turn_request){.stamp = 19, .obsolete = 10}));
     assert_false(
@@ -97,7 +97,7 @@ TEST(an_obsolete_mark_is_recorded_only_with_the_stamp_of_the_deploy_and_outlasts
 
 TEST(a_kept_mark_is_in_no_field_that_earlier_releases_read)
 {
-    struct turn_report report = {0};
+    struct turn_report report = {};
     installed_release_to_report(&kept, &report);
     assert_int_equal(report.complete_version.size, 0);
     assert_mark(installed_release_of_report(&report), 10, "v1");
@@ -111,13 +111,13 @@ TEST(a_kept_mark_is_in_no_field_that_earlier_releases_read)
 TEST(a_release_without_a_version_is_erased_unless_a_rolling_query_has_installed_it)
 {
     struct installed_release release = {.stamp = 20};
-    struct turn_report report = {0};
+    struct turn_report report = {};
     installed_release_to_report(&release, &report);
     assert_false(installed_release_of_report(&report).is_erased);
     installed_release_erase(&release);
     installed_release_to_report(&release, &report);
     assert_true(installed_release_of_report(&report).is_erased);
-    assert_false(after_turn(release, (struct turn_request){0}, "secret").is_erased);
+    assert_false(after_turn(release, (struct turn_request){}, "secret").is_erased);
     const struct turn_report older = {.stamp = 10, .complete_version = span_text("v1")};
     assert_true(installed_release_of_report(&older).is_erased);
 }

@@ -13,7 +13,7 @@ static bool is_confirmed_at(struct proxy_report *report, uint64_t second, const 
 
 TEST(a_server_must_be_down_without_a_break)
 {
-    struct proxy_report report = {0};
+    struct proxy_report report = {};
     assert_false(is_confirmed_at(&report, 100, "down 10.0.0.2:80\n"));
     assert_false(is_confirmed_at(&report, 110, ""));
     assert_false(is_confirmed_at(&report, 120, "down 10.0.0.2:80\n"));
@@ -24,7 +24,7 @@ TEST(a_server_must_be_down_without_a_break)
 
 TEST(a_reload_neither_raises_nor_clears_an_alarm)
 {
-    struct proxy_report report = {0};
+    struct proxy_report report = {};
     assert_false(is_confirmed_at(&report, 100, "pending [fd00::2]:80\n"));
     assert_false(is_confirmed_at(&report, 120, "down [fd00::2]:80\n"));
     assert_false(is_confirmed_at(&report, 140, "pending [fd00::2]:80\n"));
@@ -34,7 +34,7 @@ TEST(a_reload_neither_raises_nor_clears_an_alarm)
 
 TEST(other_output_is_ignored)
 {
-    struct proxy_report report = {0};
+    struct proxy_report report = {};
     proxy_report_update(&report,
                         span_text("down\ndown web:80\nup 10.0.0.2:80\ncertificate\n"
                                   "certificate 1x /a\ncertificate 99999999999999999999 /a"),
@@ -44,7 +44,7 @@ TEST(other_output_is_ignored)
 
 TEST(a_full_report_keeps_the_certificates_that_end_first)
 {
-    struct proxy_report written = {0}, report = {0};
+    struct proxy_report written = {}, report = {};
     BUFFER(text, 8192); /* as much of a check's output as the agent keeps */
     for (uint16_t n = 100; n > 0; n--) {
         proxy_report_add_server(&written, &(struct endpoint){{10}, 4, n}, false);

@@ -37,7 +37,7 @@ TEST(the_highest_score_owns_the_key)
 
 TEST(keys_spread_evenly_and_only_those_of_a_departed_member_move)
 {
-    int owned[6] = {0};
+    int owned[6] = {};
     for (int i = 0; i < 1000; i++) {
         char key[32];
         snprintf(key, sizeof key, "job-%d", i);

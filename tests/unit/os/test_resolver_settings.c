@@ -42,7 +42,7 @@ static int tear_down(void **state)
 {
     (void)state;
     resolver_settings_fini(&settings);
-    settings = (struct resolver_settings){0};
+    settings = (struct resolver_settings){};
     unsetenv("LOCALDOMAIN");
     unsetenv("RES_OPTIONS");
     return unlink(path);

@@ -30,7 +30,7 @@ static struct udp_counters send_burst(unsigned refusals, bool serves_requests)
     struct endpoint address;
     assert_non_null(loop);
     assert_true(endpoint_from_text(&address, "127.0.0.1", 0));
-    struct udp *udp = udp_new(loop, &address, &(struct udp_callbacks){0}, IGNORED_ERROR);
+    struct udp *udp = udp_new(loop, &address, &(struct udp_callbacks){}, IGNORED_ERROR);
     assert_non_null(udp);
     assert_true(!serves_requests || udp_serve_requests(udp, IGNORED_ERROR));
     address = udp_bound(udp);

@@ -58,7 +58,7 @@ static void compare(const char *class, const char *reference, uint32_t last)
     pcre2_code *compiled = pcre2_compile((PCRE2_SPTR)reference, PCRE2_ZERO_TERMINATED, PCRE2_UTF,
                                          &failure, &offset, NULL);
     pcre2_match_data *data = pcre2_match_data_create(1, NULL);
-    SCOPED(nfa_fini) struct nfa nfa = {0};
+    SCOPED(nfa_fini) struct nfa nfa = {};
     assert_non_null(compiled);
     assert_null(re2_compile(span_text(class), &nfa));
     for (uint32_t code = 0; code <= last; code++) {

@@ -9,7 +9,7 @@ enum { AMPLE = 1 << 30 };
 /* Searches `unit` repeated `count` times, which must not match. Returns the steps taken. */
 static int64_t steps_to_reject(const char *pattern, const char *unit, size_t count)
 {
-    struct nfa nfa = {0};
+    struct nfa nfa = {};
     BUFFER(text, SIZE_MAX);
     for (size_t i = 0; i < count; i++)
         buffer_append_text(&text, unit);
@@ -23,7 +23,7 @@ static int64_t steps_to_reject(const char *pattern, const char *unit, size_t cou
 
 static bool matches(const char *pattern, const char *text)
 {
-    struct nfa nfa = {0};
+    struct nfa nfa = {};
     int64_t budget = AMPLE;
     assert_null(re2_compile(span_text(pattern), &nfa));
     enum nfa_result result = nfa_search(&nfa, span_text(text), &budget);
@@ -48,7 +48,7 @@ TEST(steps_grow_linearly_with_the_text)
 
 TEST(a_search_gives_up_when_its_budget_is_spent)
 {
-    struct nfa nfa = {0};
+    struct nfa nfa = {};
     int64_t budget = 10;
     assert_null(re2_compile(span_text("a*b"), &nfa));
     assert_int_equal(nfa_search(&nfa, span_text("aaaaaaaab"), &budget), NFA_GAVE_UP);
@@ -84,7 +84,7 @@ TEST(nested_alternatives_continue_after_their_own_group)
 
 TEST(an_automaton_beyond_the_state_limit_is_rejected)
 {
-    struct nfa nfa = {0};
+    struct nfa nfa = {};
     assert_string_equal(
         re2_compile(span_text("(abcdefghijklmnopqrstuvwxyz0123456789){1000}"), &nfa),
         "expression too large");

@@ -185,7 +185,7 @@ TEST(events_from_push_pull_are_delivered_once_and_not_rebroadcast)
     struct remote_state remote = {.event_clock = 10, .event = "e", .event_ltime = 9};
     serf_node_add_peers(node, 4);
     /* The first push/pull sets the cutoff for old events. */
-    serf_node_receive_state(node, &(struct remote_state){0});
+    serf_node_receive_state(node, &(struct remote_state){});
     serf_node_receive_state(node, &remote);
     serf_node_receive_state(node, &remote);
     serf_node_receive_event(node, "e", "", 9);

@@ -205,7 +205,7 @@ static struct conflict_response last_vote(const struct serf_node *node)
 {
     const struct sent_serf_message *sent = serf_node_last_sent(node, SERF_QUERY_RESPONSE);
     struct span payload = span_make(sent->payload, sent->payload_size);
-    struct conflict_response response = {0};
+    struct conflict_response response = {};
     assert_int_equal(payload.data[0], SERF_CONFLICT_RESPONSE);
     assert_true(message_read(span_from(payload, 1), &conflict_response_structure, &response));
     return response;

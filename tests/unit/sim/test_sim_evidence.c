@@ -232,7 +232,7 @@ static void send_event(struct simulation *simulation, uint32_t sender)
 /* Gives a member a copy of the first event, at this Lamport time. */
 static void hand_over_event(struct simulation *simulation, uint32_t member, uint64_t ltime)
 {
-    static const uint8_t number[4] = {0};
+    static const uint8_t number[4] = {};
     const struct user_event_message event = {
         .ltime = ltime, .name = span_text("deploy"), .payload = span_make(number, sizeof number)};
     struct endpoint from = simulation_endpoint(simulation, 1);

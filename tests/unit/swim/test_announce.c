@@ -42,7 +42,7 @@ TEST(leave_is_sent_directly_to_every_live_member)
     swim_node_receive_dead(node, 4, 1, 6);
     swim_node_receive_dead(node, 5, 1, 5);
     leave(node);
-    uint32_t times[11] = {0};
+    uint32_t times[11] = {};
     assert_int_equal(node->sent_count, 7);
     for (uint32_t i = 0; i < 7; i++) {
         assert_int_equal(node->sent[i].type, MESSAGE_DEAD);

@@ -3,8 +3,6 @@
 #ifndef AGENT_SCRIPT_DRAIN_RULE_H
 #define AGENT_SCRIPT_DRAIN_RULE_H
 
-#include <stdbool.h>
-
 enum drain_event {
     DRAIN_AGENT_STARTS,
     DRAIN_END_REQUESTED, /* by a handler or an operator */

@@ -14,7 +14,7 @@ static int set_up(void **state)
 {
     (void)state;
     table.count = 0;
-    scope = (struct address_scope){0};
+    scope = (struct address_scope){};
     return 0;
 }
 

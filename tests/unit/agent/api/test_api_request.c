@@ -5,7 +5,7 @@
 #define HEAD    "POST /v1/event/e HTTP/1.1\r\nHost: localhost\r\n"
 #define CHUNKED HEAD "Transfer-Encoding: chunked\r\n\r\n"
 
-#define PARSER(name) SCOPED(api_parser_reset) struct api_parser name = {0}
+#define PARSER(name) SCOPED(api_parser_reset) struct api_parser name = {}
 
 static void assert_refused(struct span text, enum api_error error)
 {

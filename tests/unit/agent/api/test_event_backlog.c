@@ -4,7 +4,7 @@
 #include "buffer.h"
 #include "unit_test.h"
 
-#define BACKLOG(name) SCOPED(event_backlog_fini) struct event_backlog name = {0}
+#define BACKLOG(name) SCOPED(event_backlog_fini) struct event_backlog name = {}
 
 static void append_of_size(struct event_backlog *backlog, size_t size)
 {

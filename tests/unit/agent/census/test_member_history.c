@@ -9,7 +9,7 @@ static struct member_history history;
 static int begin(void **state)
 {
     (void)state;
-    history = (struct member_history){0};
+    history = (struct member_history){};
     return 0;
 }
 

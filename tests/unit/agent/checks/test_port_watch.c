@@ -41,7 +41,7 @@ int listener_lookup(int descriptor, const struct endpoint *address, bool *listen
 static struct member_addresses no_addresses(void *context)
 {
     (void)context;
-    return (struct member_addresses){0};
+    return (struct member_addresses){};
 }
 
 static void on_changed(void *context, const char *service, bool listening)
@@ -55,7 +55,7 @@ static void on_changed(void *context, const char *service, bool listening)
 static int set_up(void **state)
 {
     (void)state;
-    SCOPED(text_map_fini) struct text_map services = {0};
+    SCOPED(text_map_fini) struct text_map services = {};
     text_map_set(&services, span_text("web"),
                  span_text("{\"port\": 80, \"checks\": {\"a\": \"tcp://127.0.0.1:80\", "
                            "\"b\": \"http://127.0.0.1/\", \"c\": \"true\"}}"));

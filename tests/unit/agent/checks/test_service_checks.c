@@ -28,7 +28,7 @@ static void on_changed(void *context)
 static struct member_addresses no_addresses(void *context)
 {
     (void)context;
-    return (struct member_addresses){0};
+    return (struct member_addresses){};
 }
 
 static int set_up(void **state)
@@ -63,13 +63,13 @@ static void configure(const char *web, const char *health)
 {
     BUFFER(service, 1024);
     BUFFER(check, 1024);
-    SCOPED(text_map_fini) struct text_map services = {0}, machine = {0};
+    SCOPED(text_map_fini) struct text_map services = {}, machine = {};
     text_map_set(&services, span_text("web"), span_text(with_double_quotes(&service, web)));
     if (health)
         text_map_set(&machine, span_text("health"), span_text(with_double_quotes(&check, health)));
     const struct agent_config settings = {
         .services = services, .checks = machine, .protocol = 5, .check_interval = INT32_MAX};
-    struct service_catalog catalog = {0};
+    struct service_catalog catalog = {};
     assert_true(service_catalog_load(&catalog, &settings, IGNORED_ERROR));
     struct checks *fresh = checks_new(&config, &catalog);
     if (checks)
@@ -79,7 +79,7 @@ static void configure(const char *web, const char *health)
 
 static void assert_tags(const char *expected)
 {
-    SCOPED(text_map_fini) struct text_map tags = {0};
+    SCOPED(text_map_fini) struct text_map tags = {};
     BUFFER(text, 1024);
     assert_true(checks_add_tags(checks, false, &tags));
     for (size_t i = 0; i < tags.count; i++)
@@ -403,8 +403,8 @@ TEST(the_address_check_of_a_strict_service_has_the_schedule_of_its_first_check)
                       "'interval': '7s', 'timeout': '3s', 'failure_threshold': 5, "
                       "'success_threshold': 4}}";
     BUFFER(text, 1024);
-    SCOPED(text_map_fini) struct text_map services = {0};
-    SCOPED(service_catalog_fini) struct service_catalog catalog = {0};
+    SCOPED(text_map_fini) struct text_map services = {};
+    SCOPED(service_catalog_fini) struct service_catalog catalog = {};
     text_map_set(&services, span_text("api"), span_text("\"tcp://127.0.0.1:81\""));
     text_map_set(&services, span_text("web"), span_text(with_double_quotes(&text, web)));
     const struct agent_config settings = {
@@ -421,10 +421,10 @@ TEST(the_address_check_of_a_strict_service_has_the_schedule_of_its_first_check)
 
 TEST(the_checks_that_the_agent_adds_do_not_count_toward_the_limit)
 {
-    SCOPED(text_map_fini) struct text_map services = {0};
+    SCOPED(text_map_fini) struct text_map services = {};
     char path[] = "snapshot";
     for (unsigned i = 0; i <= CHECKS_MAX; i++) {
-        SCOPED(service_catalog_fini) struct service_catalog catalog = {0};
+        SCOPED(service_catalog_fini) struct service_catalog catalog = {};
         char name[16];
         snprintf(name, sizeof name, "s%u", i);
         text_map_set(&services, span_text(name), span_text("\"tcp://127.0.0.1:80\""));

@@ -123,9 +123,9 @@ static void make_cluster(uint32_t alive, uint32_t failed)
         members[i] = (struct member_view){.name = span_make(&"abcdefghijklmnopqrstuvwxyz"[i], 1),
                                           .endpoint = address((uint8_t)i),
                                           .status = i < alive ? STATUS_ALIVE : STATUS_FAILED};
-    swim_counters = (struct swim_metrics){0};
-    serf_counters = (struct serf_metrics){0};
-    local = (struct local_health){0};
+    swim_counters = (struct swim_metrics){};
+    serf_counters = (struct serf_metrics){};
+    local = (struct local_health){};
     is_rejoining = false;
     missing_count = 0;
 }
@@ -171,7 +171,7 @@ static const struct finding *find(enum finding_kind kind)
     findings_fini(&findings);
     diagnose(&(struct diagnose_input){.node_metrics = &node_counters,
                                       .member_history = &history,
-                                      .census = &(struct service_census){0},
+                                      .census = &(struct service_census){},
                                       .node_name = span_text("a"),
                                       .now = 100000,
                                       .probe_interval = NANOSECONDS_PER_S,
@@ -275,7 +275,7 @@ TEST_F(each_unsaved_state_file_is_an_urgent_finding, NULL, tear_down)
                                         "versions file"};
     for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++) {
         char what[64];
-        local = (struct local_health){0};
+        local = (struct local_health){};
         local.unsaved.reasons[kind] = "disk full";
         snprintf(what, sizeof what, "The %s could not be saved: disk full", files[kind]);
         assert_finding(FINDING_FILE_UNSAVED, true, what);
@@ -305,7 +305,7 @@ TEST(missed_events_are_reported_until_the_last_loss_is_ten_minutes_old)
     assert_int_equal(missed.count, 1);
     missed.last = loop_now() - EVENT_LOSS_REPORTED_NS - 1;
     assert_null(find(FINDING_EVENTS_MISSED));
-    missed = (struct event_loss){0};
+    missed = (struct event_loss){};
 }
 
 TEST_F(failures_that_accumulate_are_no_partition_and_the_newest_comes_first, NULL, tear_down)

@@ -37,7 +37,7 @@ static void assert_changes(uint32_t now, const char *expected)
     finding_changes_compare(&previous, &next, now, note, &out);
     findings_fini(&previous);
     previous = next;
-    next = (struct findings){0};
+    next = (struct findings){};
     assert_string_equal(buffer_text(&out), expected);
 }
 

@@ -5,11 +5,11 @@
 
 TEST(urgent_findings_are_written_first_with_copies_of_their_names)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(out, 4096);
     char name[] = "web-1";
     const struct span names[] = {span_text(name)};
-    findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){0}, "slow");
+    findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){}, "slow");
     findings_add(&findings, FINDING_FAILED, true, 60, (struct finding_members){names, 1, 2},
                  "%d failed", 2);
     name[0] = 'x';
@@ -26,7 +26,7 @@ TEST(urgent_findings_are_written_first_with_copies_of_their_names)
 
 TEST(a_full_response_keeps_what_only_this_member_knows_without_its_private_part)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(out, 4096);
     const struct span self = span_text("a"), other = span_text("b");
     findings_add(&findings, FINDING_FLAPPING, false, 0, (struct finding_members){&other, 1, 1},
@@ -43,10 +43,10 @@ TEST(a_full_response_keeps_what_only_this_member_knows_without_its_private_part)
 
 TEST(only_a_finding_that_was_shortened_for_a_response_ends_with_dots)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(out, 4096);
-    findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){0}, "%240s", "fits");
-    findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){0}, "%241s",
+    findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){}, "%240s", "fits");
+    findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){}, "%241s",
                  "10.0.0.1:8000");
     struct json_writer json = json_writer_make(&out, JSON_STYLE_COMPACT);
     assert_int_equal(findings_write_brief_json(&findings, span_text("a"), 2000, &json), 0);
@@ -56,11 +56,11 @@ TEST(only_a_finding_that_was_shortened_for_a_response_ends_with_dots)
 
 TEST(own_warnings_do_not_crowd_out_the_first_urgent_finding)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(out, 4096);
     const struct span other = span_text("b");
     for (int i = 0; i < 100; i++)
-        findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){0}, "slow");
+        findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){}, "slow");
     findings_add(&findings, FINDING_FAILED, true, 0, (struct finding_members){&other, 1, 1},
                  "b failed");
     struct json_writer json = json_writer_make(&out, JSON_STYLE_COMPACT);
@@ -70,7 +70,7 @@ TEST(own_warnings_do_not_crowd_out_the_first_urgent_finding)
 
 TEST(the_fix_of_a_shared_finding_is_left_out_before_another_finding)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     const struct span names[] = {span_text("b"), span_text("c"), span_text("d")};
     for (int i = 0; i < 3; i++)
         findings_add(&findings, FINDING_FAILED, true, 0, (struct finding_members){&names[i], 1, 1},
@@ -87,7 +87,7 @@ TEST(the_fix_of_a_shared_finding_is_left_out_before_another_finding)
 
 TEST(the_reason_of_a_failing_check_outranks_the_service_states_that_all_members_see)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(out, 4096);
     const struct span self = span_text("a");
     const struct finding_members members = {&self, 1, 1};
@@ -111,7 +111,7 @@ TEST(every_kind_has_a_unique_name_and_a_fix)
 
 TEST(the_subject_and_the_reason_are_fields_in_both_forms)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(full, 4096);
     BUFFER(brief, 4096);
     const struct span self = span_text("a");
@@ -129,7 +129,7 @@ TEST(the_subject_and_the_reason_are_fields_in_both_forms)
 
 TEST(many_findings_of_one_kind_do_not_crowd_another_out_of_a_response)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(out, 4096);
     for (int i = 0; i < 20; i++)
         findings_add(&findings, FINDING_CHECK_FAILING, false, 0, NO_MEMBERS, "check %d", i);

@@ -47,7 +47,7 @@ static void set(char name, enum member_status status, const char *value)
 /* Lets time pass, and compares the finding, which begins with "!" if it is urgent. */
 static void expect_after(uint32_t seconds, const char *expected)
 {
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(text, 4096);
     now += seconds * NANOSECONDS_PER_S;
     assert_true(job_census_take(&census, NULL, expectations, now));
@@ -210,7 +210,7 @@ TEST_F(a_job_is_expected_by_its_key_or_by_its_hashed_name, NULL, tear_down)
 
 TEST_F(a_job_that_is_not_listed_may_go_away_but_not_fail, NULL, tear_down)
 {
-    expectations = &(struct text_list){0};
+    expectations = &(struct text_list){};
     set('a', STATUS_ALIVE, "running:5:failing");
     set('b', STATUS_LEFT, "standby:5");
     expect_after(0, "!Job x keeps failing on a");

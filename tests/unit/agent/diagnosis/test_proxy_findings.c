@@ -45,9 +45,9 @@ static void expect(const char *output, uint64_t seconds, const char *expected)
         {.name = span_text("web"), .counts[INSTANCE_HEALTHY] = healthy_instances},
         {.name = span_text("web-proxy"), .instances = &proxy, .instance_count = 1}};
     const struct service_census census = {.services = services, .service_count = 2};
-    struct proxy_report report = {0};
+    struct proxy_report report = {};
     struct check_status status = check;
-    SCOPED(findings_fini) struct findings findings = {0};
+    SCOPED(findings_fini) struct findings findings = {};
     BUFFER(text, 4096);
     proxy_report_update(&report, span_text(output), 0);
     proxy_report_update(&report, span_text(output), seconds * NANOSECONDS_PER_S);

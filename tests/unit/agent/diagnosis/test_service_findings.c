@@ -106,7 +106,7 @@ static int set_up(void **state)
 {
     (void)state;
     now = member_count = 0;
-    local = (struct local_services){0};
+    local = (struct local_services){};
     set('a', STATUS_ALIVE, "");
     set('b', STATUS_ALIVE, "svc:db=1:passing");
     set('c', STATUS_ALIVE, "svc:db=1:passing");

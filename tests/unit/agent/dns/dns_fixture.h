@@ -167,7 +167,7 @@ static inline enum dns_rcode ask_with(struct question asked)
         dns_write_question(&writer, &question);
     for (unsigned i = 0; i < asked.opt_count; i++)
         dns_write_record(&writer, &(struct dns_record){.section = DNS_ADDITIONAL,
-                                                       .name = {1, {0}},
+                                                       .name = {1, {}},
                                                        .type = DNS_TYPE_OPT,
                                                        .class = asked.opt_size,
                                                        .ttl = asked.opt_ttl,

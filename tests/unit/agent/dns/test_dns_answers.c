@@ -70,7 +70,7 @@ ZONE_TEST(a_malformed_request_gets_formerr)
     assert_int_equal(reply.flags, DNS_FLAG_RESPONSE | DNS_FORMERR);
     assert_int_equal(ask_with(SOA_QUESTION(.opt_count = 1, .options = span_make("\0\1\0\2x", 5))),
                      DNS_FORMERR);
-    assert_int_equal(ask_with((struct question){0}), DNS_FORMERR);
+    assert_int_equal(ask_with((struct question){}), DNS_FORMERR);
     assert_int_equal(send_message(span_make(missing_record, sizeof missing_record - 1)),
                      DNS_FORMERR);
     assert_int_equal(send_message(span_make(named_opt, sizeof named_opt - 1)), DNS_FORMERR);

@@ -100,7 +100,7 @@ ZONE_TEST(each_member_comes_first_equally_often_whatever_else_is_asked)
 
 ZONE_TEST(the_one_name_gives_each_healthy_instance_in_turn)
 {
-    unsigned counts[2] = {0};
+    unsigned counts[2] = {};
     announce("a", "10.0.0.2", "svc:web=80:passing");
     announce("b", "10.0.0.3", "svc:web=80:passing");
     announce("c", "10.0.0.4", "svc:web=80:failing");

@@ -19,14 +19,14 @@ bool dns_answer(struct dns_zone *zone, const struct dns_request *request, struct
     assert_int_equal(request->message.size, 12);
     assert_int_equal(request->path, DNS_OVER_TCP);
     answers++;
-    *outcome = (struct dns_outcome){0};
+    *outcome = (struct dns_outcome){};
     return buffer_append(out, answer, sizeof answer);
 }
 
 static struct dns_settings default_settings(void *context)
 {
     (void)context;
-    return (struct dns_settings){0};
+    return (struct dns_settings){};
 }
 
 static int dial(void)
@@ -44,7 +44,7 @@ TEST(a_client_that_does_not_read_causes_backpressure)
     static uint8_t bytes[ANSWER_SIZE], questions[QUESTIONS][14];
     struct endpoint at = {.address = {127, 0, 0, 1}, .address_size = 4, .port = DNS_PORT};
     struct buffer error;
-    struct dns_metrics metrics = {0};
+    struct dns_metrics metrics = {};
     if (!enter_own_network())
         skip();
     struct loop *loop = loop_new();

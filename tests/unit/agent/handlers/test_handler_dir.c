@@ -40,7 +40,7 @@ static void count_notice(void *context, const char *text)
 /* Returns the directory's handlers, one per line and without the directory's path, or the error. */
 static void read_handlers(bool good, const char *wanted, int notices)
 {
-    struct text_list handlers = {0};
+    struct text_list handlers = {};
     struct buffer found;
     int noticed = 0;
     buffer_init(&found, 64 * 1024);
@@ -79,7 +79,7 @@ TEST(a_script_path_is_quoted_for_the_shell)
 {
     empty_directory();
     create_file("user-a b;c'd", 0755);
-    struct text_list handlers = {0};
+    struct text_list handlers = {};
     struct buffer error;
     buffer_init(&error, 1024);
     assert_true(handler_dir_read(directory, &handlers, NULL, NULL, &error));

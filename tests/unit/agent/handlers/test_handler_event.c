@@ -184,7 +184,7 @@ TEST(an_unknown_age_is_empty_even_if_the_agent_has_inherited_one)
                                    .user = {.name = span_text("e"), .age = EVENT_AGE_UNKNOWN}};
     struct handler_event *event = handler_event_new(&undated);
     setenv("SERF_USER_AGE", "3", 1);
-    char **environment = handler_environment(event, "n1", &(struct text_map){0}, &error);
+    char **environment = handler_environment(event, "n1", &(struct text_map){}, &error);
     unsetenv("SERF_USER_AGE");
     assert_value(environment, "SERF_USER_AGE", "");
     free(environment);

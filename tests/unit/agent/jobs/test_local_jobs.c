@@ -32,7 +32,7 @@ static struct pod *runner_after(uint64_t duration)
 
 static void assert_spread_over(size_t pods)
 {
-    size_t counts[HOSTS_MAX] = {0}, busy = 0;
+    size_t counts[HOSTS_MAX] = {}, busy = 0;
     runner_after(SECONDS(15));
     for (size_t job = 0; job < JOBS_MAX; job++)
         busy += counts[world_runner(job)->pod->host->number]++ == 0;

@@ -350,7 +350,7 @@ TEST_F(a_client_s_response_finishes_its_deploy_without_a_poll, set_up, tear_down
 
 TEST_F(a_deploy_without_a_handler_is_reported_and_changes_nothing, set_up, tear_down)
 {
-    handlers = (struct turn_interest){0};
+    handlers = (struct turn_interest){};
     assert_false(poll_site(&web, DEPLOY).unhandled);
     start(&web, DEPLOY);
     assert_true(poll_site(&web, DEPLOY).unhandled);

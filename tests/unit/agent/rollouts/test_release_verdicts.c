@@ -187,7 +187,7 @@ static void add_random_machine(uint32_t *random)
 static bool is_outdated_for_commands(int site)
 {
     const struct stamped_instance own = {.stamp = OWN_STAMP, .saves_stamps = true};
-    struct stamped_instance peers[MEMBERS] = {0};
+    struct stamped_instance peers[MEMBERS] = {};
     BUFFER(name, 64);
     buffer_printf(&name, "site-%c", 'a' + site);
     for (uint32_t i = 1; i < member_count; i++) {

@@ -178,7 +178,7 @@ TEST(a_record_that_does_not_fit_fails_the_buffer_and_adds_nothing)
 TEST(a_record_includes_the_member_history)
 {
     static const struct member_history_entry pasts[] = {
-        {0},
+        {},
         {.since = 1766468652},
         {.since = UINT32_MAX},
         {.since = 65535},

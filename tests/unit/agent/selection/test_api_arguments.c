@@ -4,13 +4,13 @@
 
 static bool is_valid_url(const char *name, const char *query)
 {
-    SCOPED(api_arguments_fini) struct api_arguments arguments = {0};
+    SCOPED(api_arguments_fini) struct api_arguments arguments = {};
     return api_arguments_parse(&arguments, span_text(name), span_text(query), IGNORED_ERROR);
 }
 
 TEST(a_url_is_decoded_once_and_plus_is_a_space_only_in_the_query)
 {
-    SCOPED(api_arguments_fini) struct api_arguments arguments = {0};
+    SCOPED(api_arguments_fini) struct api_arguments arguments = {};
     struct span value;
     size_t position = 0;
     assert_true(api_arguments_parse(&arguments, span_text("a+b%2f%2541"),

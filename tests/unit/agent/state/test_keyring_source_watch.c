@@ -80,7 +80,7 @@ static int tear_down(void **state)
 static bool can_send(const char *sender_keys, const char *receiver_keys)
 {
     struct keyring *sender = keyring_new(), *receiver = keyring_new();
-    struct random random = {0};
+    struct random random = {};
     BUFFER(sealed, 256);
     BUFFER(opened, 256);
     add_keys(sender, sender_keys);

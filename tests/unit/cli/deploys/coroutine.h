@@ -3,8 +3,6 @@
 #ifndef TESTS_COROUTINE_H
 #define TESTS_COROUTINE_H
 
-#include <stdbool.h>
-
 struct coroutine;
 
 /* The function starts with the first coroutine_resume. */

@@ -8,7 +8,7 @@
 struct world *world_new(uint64_t seed, size_t count)
 {
     struct world *world = calloc(1, sizeof *world);
-    uint8_t bytes[RANDOM_SEED_SIZE] = {0};
+    uint8_t bytes[RANDOM_SEED_SIZE] = {};
     assert(world && count <= MACHINES_MAX);
     memcpy(bytes, &seed, sizeof seed);
     random_init(&world->random, bytes);

@@ -675,8 +675,8 @@ static bool run_scenario(uint64_t seed, FILE *trace, size_t *tested)
 /* Returns the known limit that explains why a scenario fails, or NULL. */
 static const struct known_limit *classify(uint64_t seed)
 {
-    struct case_history history = {0};
-    size_t tested[PROMISES] = {0};
+    struct case_history history = {};
+    size_t tested[PROMISES] = {};
     if (!play(seed, NULL, tested, &history, 0))
         return NULL;
     for (size_t i = history.count; i-- > 0;) {
@@ -702,7 +702,7 @@ TEST(deploys_and_catch_ups_keep_their_promises)
     const char *wanted = getenv("ROLLOUT_SEEDS"), *start = getenv("ROLLOUT_SEED");
     uint64_t first = start ? strtoull(start, NULL, 10) : 1;
     uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : SEEDS;
-    size_t tested[PROMISES] = {0}, violations = 0;
+    size_t tested[PROMISES] = {}, violations = 0;
     if (start && !wanted) {
         assert_true(run_scenario(first, stderr, tested));
         return;
@@ -720,26 +720,26 @@ TEST(deploys_and_catch_ups_keep_their_promises)
 
 TEST(a_deploy_survives_a_graceful_restart_of_an_agent_that_is_still_saving_its_version)
 {
-    size_t tested[PROMISES] = {0};
+    size_t tested[PROMISES] = {};
     assert_true(run_scenario(5002971, NULL, tested));
 }
 
 TEST(an_instance_whose_turn_expires_while_its_version_is_erased_is_still_reported_as_outdated)
 {
-    size_t tested[PROMISES] = {0};
+    size_t tested[PROMISES] = {};
     assert_true(run_scenario(1799081235710437, NULL, tested));
 }
 
 TEST(a_catch_up_does_not_reinstall_a_version_whose_replacement_never_started)
 {
-    size_t tested[PROMISES] = {0};
+    size_t tested[PROMISES] = {};
     assert_true(run_scenario(1799088469826770, NULL, tested));
     assert_true(run_scenario(1799088469827442, NULL, tested));
 }
 
 TEST(a_late_part_of_a_complete_deploy_does_not_outdate_its_first_one)
 {
-    size_t tested[PROMISES] = {0};
+    size_t tested[PROMISES] = {};
     assert_true(run_scenario(1799200000015957, NULL, tested));
 }
 

@@ -332,7 +332,7 @@ TEST(promises_hold_under_random_faults)
     const char *wanted = getenv("ROLLOUT_SEEDS"), *start = getenv("ROLLOUT_SEED");
     uint64_t first = start ? strtoull(start, NULL, 10) : 1;
     uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : start ? 1 : SEEDS;
-    size_t endings[ROLLOUT_DEPARTED + 1] = {0}, violations = 0;
+    size_t endings[ROLLOUT_DEPARTED + 1] = {}, violations = 0;
     for (uint64_t i = 0; i < seeds; i++) {
         violation = NULL;
         run_scenario(first + i, endings);

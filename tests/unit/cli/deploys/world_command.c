@@ -59,7 +59,7 @@ static void sleep_until(uint64_t time)
 
 /* Declares and begins the function that the linker puts in the place of `name`. */
 #define REPLACE(type, name, ...)                                                                   \
-    __typeof__(name) __wrap_##name, __real_##name;                                                 \
+    typeof(name) __wrap_##name, __real_##name;                                                     \
     type __wrap_##name(__VA_ARGS__)
 
 REPLACE(uint64_t, loop_now, void)
@@ -363,7 +363,7 @@ static void receive(struct pipeline *pipeline, const struct packet *reply)
 
 static void run_command(void)
 {
-    char *words[WORDS_MAX + 1] = {0}, *rest = current->line;
+    char *words[WORDS_MAX + 1] = {}, *rest = current->line;
     int count = 0;
     while (rest && count < WORDS_MAX)
         words[count++] = strsep(&rest, " ");

@@ -7,7 +7,7 @@
 static struct visit *last_visit(struct world *world, const struct machine *machine)
 {
     static struct visit none;
-    none = (struct visit){0};
+    none = (struct visit){};
     return machine->deployed ? &machine->deployed->visits[machine - world->machines] : &none;
 }
 
@@ -69,7 +69,7 @@ void world_restart_agent(struct world *world, struct machine *machine)
     if (machine->handler == HANDLER_APPLICATION)
         machine_abort_handler(machine);
     machine->is_drained = false;
-    machine->trial = (struct check_trial){0};
+    machine->trial = (struct check_trial){};
     machine->failed_at = 0;
     machine_restart_check(machine);
     world_agent_stop(machine);

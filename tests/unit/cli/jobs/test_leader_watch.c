@@ -132,12 +132,12 @@ FAKE(void, leader_duty_update, struct leader_duty *changed, enum leadership lead
 static uint64_t lead_with(struct fake_agent behavior)
 {
     static const struct member_selection everyone;
-    const struct client_options options = {0};
+    const struct client_options options = {};
     SCOPED(election_fini) struct election election = {.quorum = 2};
     clock_stop();
     agent = behavior;
     agent.started = clock_stands_at;
-    duty = (struct leader_duty){0};
+    duty = (struct leader_duty){};
     leader_watch(&options, AGENT_TIMEOUT_NONE, &everyone, NULL, &election, &duty);
     assert_true(agent.last_grant > 0);
     return agent.stood_down - agent.last_grant;

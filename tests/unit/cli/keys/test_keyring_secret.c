@@ -183,7 +183,7 @@ TEST(full_keyring_rejects_a_new_key)
 {
     struct keyring_secret secret = {.keys = keyring_new()};
     struct buffer patch, error;
-    uint8_t key[16] = {0};
+    uint8_t key[16] = {};
     buffer_init(&patch, 65536);
     buffer_init(&error, 4096);
     for (key[0] = 0; key[0] < KEYRING_KEYS_MAX; key[0]++)

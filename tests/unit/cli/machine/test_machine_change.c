@@ -105,7 +105,7 @@ static void new_machine(void)
 /* NULL stands for no file. */
 static bool has(const char *path, const char *text)
 {
-    SCOPED(file_state_fini) struct file_state file = {0};
+    SCOPED(file_state_fini) struct file_state file = {};
     assert_true(file_state_read(path, &file, IGNORED_ERROR));
     return text ? span_equal_text(buffer_span(&file.contents), text) : file.mode == 0;
 }

@@ -121,7 +121,7 @@ TEST(since_and_failures_appear_only_in_detailed_json)
 
 TEST(empty_list_is_a_blank_line_or_null)
 {
-    struct member_list list = {0};
+    struct member_list list = {};
     struct buffer out;
     buffer_init(&out, 4096);
     assert_true(members_text(&list, false, &out));

@@ -14,7 +14,7 @@ static struct haproxy_server only_server(const char *text)
     struct span rows = span_text(text);
     struct haproxy_server server;
     assert_true(haproxy_next_server(span_text(HEADER), &rows, &server));
-    assert_false(haproxy_next_server(span_text(HEADER), &rows, &(struct haproxy_server){0}));
+    assert_false(haproxy_next_server(span_text(HEADER), &rows, &(struct haproxy_server){}));
     return server;
 }
 

@@ -71,7 +71,7 @@ TEST(repeated_tag_key_does_not_hide_the_next_member)
 
 TEST(empty_list_has_no_match)
 {
-    const struct member_list list = {0};
+    const struct member_list list = {};
     const struct member_condition any = {FIELD_NAME, SPAN_EMPTY, span_text("x"), true};
     SCOPED(member_index_fini) struct member_index index;
     assert_true(member_index_init(&index, &list, &any, 1));

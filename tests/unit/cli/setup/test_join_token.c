@@ -52,7 +52,7 @@ TEST(a_later_format_asks_for_an_upgrade)
 
 TEST(seeds_are_distinct_and_limited)
 {
-    struct join_token token = {0};
+    struct join_token token = {};
     for (int i = 0; i < 4 * JOIN_SEEDS_MAX; i++)
         join_token_add_seed(&token,
                             &(struct endpoint){.address_size = 4, .port = (uint16_t)(i / 2)});

@@ -15,7 +15,7 @@ static void assert_choice(const char *machine, const char *expected)
     for (struct span rest = span_text(machine); rest.size > 0; table.count++) {
         struct span name = take_word(&rest);
         struct subnet subnet;
-        assert_true(subnet_read(take_word(&rest), &subnet, &(uint16_t){0}, IGNORED_ERROR));
+        assert_true(subnet_read(take_word(&rest), &subnet, &(uint16_t){}, IGNORED_ERROR));
         entries[table.count] =
             (struct interface_address){.address = subnet.address,
                                        .prefix_length = subnet.prefix_length,

@@ -131,7 +131,7 @@ static uint32_t times_probed(const struct fixture *fixture, uint32_t member)
 
 TEST(alive_peers_are_probed_before_failed_ones_at_100_ms_intervals)
 {
-    uint32_t in_place[REMEMBERED][LAST + 1] = {{0}};
+    uint32_t in_place[REMEMBERED][LAST + 1] = {{}};
     for (uint64_t seed = 0; seed < 60; seed++) {
         struct fixture *fixture = restarted(seed);
         uint64_t begin = fixture->network->now;

@@ -142,7 +142,7 @@ static struct serf_node *with_serf_agents(void)
  * between m1 and it. */
 static void assert_served(const struct serf_node *node, uint32_t events, uint32_t nearer)
 {
-    uint32_t seen[5] = {0};
+    uint32_t seen[5] = {};
     for (uint32_t member = FIRST_SERF_AGENT; member <= 60; member++) {
         uint32_t hosts = members_between(0, member, FIRST_SERF_AGENT - 1);
         if (hosts >= 5)

@@ -7,7 +7,7 @@ static const uint64_t now = 100 * NANOSECONDS_PER_S, millisecond = NANOSECONDS_P
 
 TEST(burst_is_free_and_the_excess_is_waited_for)
 {
-    struct overlay_pacer pacer = {0};
+    struct overlay_pacer pacer = {};
     overlay_pacer_charge_bytes(&pacer, now, 20000, 1000000);
     assert_int_equal(overlay_pacer_next_send(&pacer, now), now);
     overlay_pacer_charge_bytes(&pacer, now, 3000, 1000000);
@@ -16,7 +16,7 @@ TEST(burst_is_free_and_the_excess_is_waited_for)
 
 TEST(idle_time_saves_up_no_more_than_one_burst)
 {
-    struct overlay_pacer pacer = {0};
+    struct overlay_pacer pacer = {};
     overlay_pacer_charge_cpu(&pacer, now, millisecond);
     overlay_pacer_charge_cpu(&pacer, 2 * now, OVERLAY_BURST + millisecond);
     assert_int_equal(overlay_pacer_next_send(&pacer, 2 * now), 2 * now + millisecond);
@@ -24,7 +24,7 @@ TEST(idle_time_saves_up_no_more_than_one_burst)
 
 TEST(emptier_bucket_alone_decides)
 {
-    struct overlay_pacer pacer = {0};
+    struct overlay_pacer pacer = {};
     overlay_pacer_charge_bytes(&pacer, now, 50000, 1000000);
     overlay_pacer_charge_cpu(&pacer, now, 40 * millisecond);
     assert_int_equal(overlay_pacer_next_send(&pacer, now), now + 30 * millisecond);

@@ -81,7 +81,7 @@ TEST(member_that_has_not_acked_gets_three_retries)
     struct serf_node *node = serf_node_with_peers(5);
     struct serf_query_parameters parameters = {.name = span_text("q"), .acknowledge = true};
     uint64_t began = node->network->now;
-    uint32_t times[6] = {0};
+    uint32_t times[6] = {};
     start_query(node, &parameters);
     serf_node_run(node, MS(100));
     uint32_t id = serf_node_last_sent(node, SERF_QUERY)->id;

@@ -124,7 +124,7 @@ TEST(each_member_is_probed_once_per_round_at_the_probe_interval)
         ping = swim_node_next_sent(node, MESSAGE_PING);
     while (node->swim->probe.order.keys[0] == key); /* until a new round begins */
     for (int round = 0; round < 3; round++) {
-        uint32_t times[22] = {0};
+        uint32_t times[22] = {};
         for (int i = 0; i < 20; i++) {
             uint64_t last = ping->at;
             times[number_of(ping->node)]++;

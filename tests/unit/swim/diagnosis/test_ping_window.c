@@ -17,7 +17,7 @@ static struct ping_summary play(struct ping_window *window, const char *results)
 
 TEST(a_ping_is_lost_only_once_a_later_one_is_answered)
 {
-    struct ping_window window = {0};
+    struct ping_window window = {};
     struct ping_summary summary = play(&window, "..xxx");
     assert_int_equal(summary.silent, 3);
     assert_int_equal(summary.lost, 0);
@@ -28,7 +28,7 @@ TEST(a_ping_is_lost_only_once_a_later_one_is_answered)
 
 TEST(consecutive_losses_are_one_gap)
 {
-    struct ping_window window = {0};
+    struct ping_window window = {};
     struct ping_summary summary = play(&window, "x.xxxx..x...");
     assert_int_equal(summary.settled, 12);
     assert_int_equal(summary.lost, 6);
@@ -38,7 +38,7 @@ TEST(consecutive_losses_are_one_gap)
 
 TEST(a_late_ack_counts_once)
 {
-    struct ping_window window = {0};
+    struct ping_window window = {};
     play(&window, "x...");
     assert_true(ping_window_ack(&window, 1));
     assert_false(ping_window_ack(&window, 1));
@@ -48,7 +48,7 @@ TEST(a_late_ack_counts_once)
 
 TEST(old_pings_leave_the_window)
 {
-    struct ping_window window = {0};
+    struct ping_window window = {};
     play(&window, "x");
     for (int i = 1; i < PING_WINDOW_SIZE; i++)
         assert_int_equal(play(&window, ".").lost, 1);

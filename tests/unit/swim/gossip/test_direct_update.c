@@ -47,7 +47,7 @@ TEST(change_goes_to_every_live_member_and_is_gossiped_too)
     swim_node_receive_dead(node, 5, 1, 5);
     gossip_cancel(node->swim, node->core.self);
     assert_int_equal(update(node, 1), 7);
-    uint32_t copies[11] = {0};
+    uint32_t copies[11] = {};
     for (uint32_t i = 0; i < node->sent_count; i++) {
         assert_int_equal(node->sent[i].incarnation, 2);
         copies[node->sent[i].to]++;
