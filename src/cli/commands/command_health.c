@@ -63,6 +63,10 @@ static void http_get(const struct endpoint *to, const char *path, struct http_re
     int family = to->address_size == 16 ? AF_INET6 : AF_INET;
     socklen_t size = socket_address_make(&address, family, to);
     int descriptor = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (descriptor < 0) {
+        buffer_printf(error, "cannot create a socket: %s", strerror(errno));
+        return;
+    }
     setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &timeout,
                sizeof timeout); /* SO_SNDTIMEO also limits connect */
     setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
