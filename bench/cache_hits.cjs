@@ -1,9 +1,7 @@
 // Times cache hits for client_rows.py, as cache_hits.py does. The baseline is lru-cache's fetch.
 const { equal } = require("node:assert");
+const { LRUCache } = require("../build/node/node_modules/lru-cache");
 const cserf = require("../clients/node");
-
-// A computed path keeps TypeScript from checking lru-cache 10's own declarations, which fail.
-const { LRUCache } = require(`${__dirname}/../build/node/node_modules/lru-cache`);
 
 const [ROUNDS, READS] = [21, 200_000];
 const KEYS = Array.from({ length: READS }, (_, number) => `page-${number % 1000}`);

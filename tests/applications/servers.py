@@ -111,8 +111,8 @@ def nestjs_pm2(deployment):
     link_node_packages(directory, "lru-cache", "@types")
     deployment.write("main.ts", replaced(example("nestjs/main.ts"), "this.job = ", f"this.{BAD_CALLBACK}this.job = "))
     deployment.write("ecosystem.config.cjs", example("nestjs/ecosystem.config.cjs"))
-    subprocess.run([NODE_MODULES / ".bin/tsc", "--strict", "--skipLibCheck", "--module", "node16", "--target", "es2022",
-                    "--experimentalDecorators", "--emitDecoratorMetadata", "--outDir", "dist", "main.ts"],
+    subprocess.run([NODE_MODULES / ".bin/tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2025",
+                    "--types", "node", "--experimentalDecorators", "--emitDecoratorMetadata", "--outDir", "dist", "main.ts"],
                    cwd=directory, check=True)
     deployment.variables.update(PM2_DISCRETE_MODE="true", PM2_DISABLE_VERSION_CHECK="true")
     # Each replica has a PM2 of its own, whose sockets need a short path.

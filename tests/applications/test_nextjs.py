@@ -28,8 +28,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.unsanitized, pytest.mark.unsharded]
 EXAMPLE = REPOSITORY / "examples/nextjs"
 NEXT = ("node", "node_modules/next/dist/bin/next")
 BUILD_TIMEOUT_S = 900
-Version = collections.namedtuple("Version", "packages node")
-VERSIONS = {"16": Version("servers", (20, 9)), "15": Version("next-15", (18, 18))}
+PACKAGE_SETS = {"16": "servers", "15": "next-15"}  # by the version of Next.js
 SHORT_TTL_S = 2
 RETRY_S = 3  # after which Next.js renders a page again that has failed
 
@@ -134,10 +133,7 @@ def link_or_copy(source, target):
 
 def install(directory, version, has_components):
     """Copies the packages, because Turbopack follows no link that leads out of the project."""
-    modules, usual = require_node_packages(version.packages), require_node_packages()
-    node = subprocess.run(["node", "--version"], capture_output=True, text=True, check=True).stdout
-    if tuple(map(int, node[1:].split("."))) < version.node:
-        pytest.skip("this version of Next.js needs Node.js {}.{}".format(*version.node))
+    modules, usual = require_node_packages(PACKAGE_SETS[version]), require_node_packages()
     source = Path(__file__).with_name("next_site")
     if has_components:
         shutil.copytree(Path(__file__).with_name("next_components_site"), directory, dirs_exist_ok=True)
@@ -147,7 +143,6 @@ def install(directory, version, has_components):
     else:
         shutil.copytree(source, directory, dirs_exist_ok=True)
     shutil.copytree(modules, directory / "node_modules", symlinks=True, copy_function=link_or_copy)
-    shutil.rmtree(directory / "node_modules/lru-cache", ignore_errors=True)  # PM2 has an older one.
     shutil.copytree(usual / "lru-cache", directory / "node_modules/lru-cache")
     shutil.copytree(REPOSITORY / "clients/node", directory / "node_modules/cserf")
     shutil.copytree(EXAMPLE, directory, dirs_exist_ok=True)
@@ -156,7 +151,7 @@ def install(directory, version, has_components):
     handler.write_text(replaced(handler.read_text("utf-8"), "600_000", "Number(process.env.TTL_MS ?? 600_000)"), "utf-8")
     config = code_block(EXAMPLE / "README.md", "cacheHandler")
     handlers = re.search(r"  cacheHandlers: .*\n", config)[0]
-    if version is VERSIONS["15"]:
+    if version == "15":
         options = f"experimental: {{ useCache: {json.dumps(has_components)}, {handlers} }},"
     else:
         options = f"cacheComponents: {json.dumps(has_components)}, {handlers}"
@@ -203,14 +198,14 @@ def run_site(tmp_path_factory, version, has_components=False):
         yield Site(cluster, directory / "site", version, database, has_components)
 
 
-@pytest.fixture(scope="module", params=VERSIONS)
+@pytest.fixture(scope="module", params=PACKAGE_SETS)
 def site(request, tmp_path_factory, private_network, built):
-    yield from run_site(tmp_path_factory, VERSIONS[request.param])
+    yield from run_site(tmp_path_factory, request.param)
 
 
-@pytest.fixture(scope="module", params=VERSIONS)
+@pytest.fixture(scope="module", params=PACKAGE_SETS)
 def components_site(request, tmp_path_factory, private_network, built):
-    yield from run_site(tmp_path_factory, VERSIONS[request.param], has_components=True)
+    yield from run_site(tmp_path_factory, request.param, has_components=True)
 
 
 KINDS = ("tagged", "dynamic", "query", "feed")
@@ -245,7 +240,7 @@ def test_revalidate_tag_reaches_every_replica_and_spares_other_tags(site):
 
 
 def test_a_tag_that_is_revalidated_with_a_profile_is_served_stale_in_an_outage_and_replaced_afterward(site):
-    if site.version is VERSIONS["15"]:
+    if site.version == "15":
         pytest.skip("Next.js 15 has no profiles")
     paths = [f"/{kind}/shirts" for kind in KINDS]
     wait_cached(site.all, paths, "first")
@@ -400,7 +395,7 @@ def test_stale_results_of_use_cache_are_served_in_an_outage_and_replaced_afterwa
     revalidate(site.all[0], tag="home")
     wait_cached(site.all, paths, "third")
     site.database.texts.update(dict.fromkeys(names, "fourth"))
-    if site.version is VERSIONS["15"]:  # It has no profiles.
+    if site.version == "15":  # It has no profiles.
         site.all[2].agent.cli("event", "invalidate:next")
     else:
         revalidate(site.all[2], tag=names, profile="max")

@@ -10,8 +10,7 @@ const cluster = await connect(JSON.parse(OPTIONS));
 const store = new Map();
 const pages = cluster.cache("pages", store);
 const [notes, jobs, cancels, loads] = [{}, {}, {}, []];
-let openGate;
-const gate = new Promise((resolve) => (openGate = resolve));
+const { promise: gate, resolve: openGate } = Promise.withResolvers();
 
 const note = (kind, value) => (notes[kind] ??= []).push(value);
 const record = (job, what) => appendFileSync(`${DIRECTORY}/runs`, `${JSON.stringify([job, NAME, what])}\n`);

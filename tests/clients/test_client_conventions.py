@@ -42,8 +42,7 @@ def test_the_python_client_has_no_syntax_or_annotation_that_version_3_9_would_re
 def test_a_strict_typescript_application_compiles_and_disposes_of_its_cluster(tmp_path):
     link_node_packages(tmp_path, "lru-cache", "@types/node")
     shutil.copy(HERE / "typed_usage.mts", tmp_path)
-    # lru-cache 10's own declarations fail the library check. The linters check ours.
-    options = "--strict --skipLibCheck --module nodenext --target es2022 --lib es2022,esnext.disposable --types node"
+    options = "--strict --module nodenext --target esnext --lib es2025 --types node"
     for command in [NODE_MODULES / ".bin/tsc", *options.split(), "typed_usage.mts"], ["node", "typed_usage.mjs"]:
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
@@ -51,13 +50,12 @@ def test_a_strict_typescript_application_compiles_and_disposes_of_its_cluster(tm
 
 def test_disposing_of_a_job_or_a_cluster_closes_it():
     output, _ = run_script("node", None, """
-        const dispose = Symbol.asyncDispose ?? Symbol.for("nodejs.asyncDispose");
         require("cserf").connect({ standalone: true }).then(async (cluster) => {
           const job = cluster.job("report", { start() {}, stop: () => console.log("stopped") });
           while (!job.running) await new Promise(setImmediate);
-          await job[dispose]();
+          await job[Symbol.asyncDispose]();
           console.log(cluster.connected);
-          await cluster[dispose]();
+          await cluster[Symbol.asyncDispose]();
           console.log(cluster.connected);
         });
     """)

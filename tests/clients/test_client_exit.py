@@ -538,6 +538,7 @@ def test_a_node_job_that_closes_itself_does_not_wait_an_hour_for_itself_but_does
 
 @pytest.mark.parametrize("closed", ["job", "cluster"])
 def test_a_node_task_that_its_job_waits_for_does_not_wait_an_hour_in_close(closed):
+    """The job has not started the task, so only the stack trace connects the two."""
     output, log = run_script("node", None, """
         require("cserf").connect({ standalone: true }).then((cluster) => {
           let running;
@@ -546,16 +547,16 @@ def test_a_node_task_that_its_job_waits_for_does_not_wait_an_hour_in_close(close
             console.log("closed");
             await cluster.close();
           };
-          const job = cluster.job("scheduler", { start: () => setTimeout(() => (running = task())), stop: () => running });
+          const started = Promise.withResolvers();
+          started.promise.then(() => setTimeout(() => (running = task())));
+          const job = cluster.job("scheduler", { start: started.resolve, stop: () => running });
         });
     """.replace("CLOSED", closed))
     assert output == ["closed"], log
 
 
-def test_from_node_24_on_a_task_with_a_second_listener_does_not_wait_an_hour_in_close_but_a_signal_handler_does():
-    """Older releases have the same AsyncLocalStorage, and only pay more for it."""
+def test_a_node_task_with_a_second_listener_does_not_wait_an_hour_in_close_but_a_signal_handler_does():
     output, log = run_script("node", None, """
-        Object.defineProperty(process.versions, "node", { value: "24.0.0" });
         const { once } = require("node:events");
         const { setTimeout: sleep } = require("node:timers/promises");
         require("cserf").connect({ standalone: true }).then((cluster) => {

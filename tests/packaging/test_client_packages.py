@@ -108,5 +108,5 @@ def test_typescript_finds_the_installed_declarations_from_both_kinds_of_module(n
     names = "program.mts", "program.cts"
     for name in names:
         (node_project / name).write_text(TYPESCRIPT_PROGRAM, "utf-8")
-    output_of(node_project, NODE_MODULES / ".bin/tsc", "--strict", "--noEmit", "--module", "node16", "--lib", "es2022",
+    output_of(node_project, NODE_MODULES / ".bin/tsc", "--strict", "--noEmit", "--module", "nodenext", "--lib", "es2025",
               "--typeRoots", NODE_MODULES / "@types", "--types", "node", *names)

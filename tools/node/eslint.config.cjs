@@ -4,6 +4,6 @@ const globals = require("globals");
 
 module.exports = [
   js.configs.recommended,
-  { ignores: ["src/**"], languageOptions: { ecmaVersion: 2022, globals: globals.node } },
+  { ignores: ["src/**"], languageOptions: { globals: globals.node } },
   { files: ["src/**/*.js"], languageOptions: { ecmaVersion: 2022, globals: globals.browser } },
 ];

@@ -35,4 +35,5 @@ function parseAddress(text) {
   throw new TypeError(`invalid agent address "${text}": expected HOST:PORT, [IPV6]:PORT or unix:PATH, with a numeric port`);
 }
 
-module.exports = { parseAddress, parseToken };
+exports.parseAddress = parseAddress;
+exports.parseToken = parseToken;

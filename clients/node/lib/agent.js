@@ -106,8 +106,7 @@ class Stream {
  * @param {http.AgentOptions} [options]
  */
 function directPool(options) {
-  const direct = { ...options, proxyEnv: {} };
-  return new http.Agent(direct);
+  return new http.Agent({ ...options, proxyEnv: {} });
 }
 
 class Agent {
@@ -129,6 +128,7 @@ class Agent {
   }
 
   #endpoint() {
+    // "localhost" can have two addresses, so try both even if the application has turned that default off.
     return { ...(this.#given ?? this.#findEndpoint()), autoSelectFamily: true };
   }
 
@@ -196,4 +196,7 @@ class Agent {
   }
 }
 
-module.exports = { Agent, SILENCE_TIMEOUT_MS, Stream, url };
+exports.Agent = Agent;
+exports.SILENCE_TIMEOUT_MS = SILENCE_TIMEOUT_MS;
+exports.Stream = Stream;
+exports.url = url;

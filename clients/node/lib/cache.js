@@ -167,4 +167,6 @@ function reportPauses(watch, logger) {
   report();
 }
 
-module.exports = { Cache, EVENT_PREFIX, reportPauses };
+exports.Cache = Cache;
+exports.EVENT_PREFIX = EVENT_PREFIX;
+exports.reportPauses = reportPauses;

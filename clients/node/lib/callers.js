@@ -1,15 +1,15 @@
 // Tells whether a function has called the running code, or may be waiting for it.
 //
-// V8's stack traces include the async functions that await the running one, and cost nothing until one
-// is taken. But they end at a promise that has a second listener, as a scheduler's task often does.
-// AsyncLocalStorage finds all that the function has started. Before Node.js 24, it would slow down every
-// promise for as long as a job runs, so those releases have only the stack trace.
+// AsyncLocalStorage finds all that the function has started. It misses a task that was started elsewhere,
+// and that the function only awaits. V8's stack traces show that case, because they include the async
+// functions that await the running one. They are not enough by themselves, because they end at a promise
+// that has a second listener, as a scheduler's task often does.
 "use strict";
 
 const { AsyncLocalStorage } = require("node:async_hooks");
 
-/** @type {AsyncLocalStorage<string> | undefined} */
-const origin = parseInt(process.versions.node) >= 24 ? new AsyncLocalStorage() : undefined;
+/** @type {AsyncLocalStorage<string>} */
+const origin = new AsyncLocalStorage();
 
 /**
  * Wraps a function in one that has this name in stack traces.
@@ -21,14 +21,14 @@ function withFrame(name, run) {
   return {
     /** @param {Argument} argument */
     async [name](argument) {
-      await (origin ? origin.run(name, run, argument) : run(argument));
+      await origin.run(name, run, argument);
     },
   }[name];
 }
 
 /** @param {{ name: string }} wrapper A result of withFrame(). */
 function isCalledBy(wrapper) {
-  if (origin?.getStore() === wrapper.name) return true;
+  if (origin.getStore() === wrapper.name) return true;
   const { prepareStackTrace, stackTraceLimit } = Error;
   // Unlike an assignment, Reflect.set does not throw under --frozen-intrinsics.
   Reflect.set(Error, "stackTraceLimit", Infinity);
@@ -39,4 +39,5 @@ function isCalledBy(wrapper) {
   return stack.includes(wrapper.name);
 }
 
-module.exports = { isCalledBy, withFrame };
+exports.isCalledBy = isCalledBy;
+exports.withFrame = withFrame;

@@ -98,4 +98,5 @@ function connectionFix({ code, address, port }) {
   return fix;
 }
 
-module.exports = { connectionFix, defaultAddress };
+exports.connectionFix = connectionFix;
+exports.defaultAddress = defaultAddress;

@@ -27,4 +27,4 @@ class Emitter extends EventEmitter {
   }
 }
 
-module.exports = { Emitter };
+exports.Emitter = Emitter;

@@ -52,4 +52,10 @@ function toCserfError(error) {
   return new UnavailableError(`lost the connection to the agent: ${message}`, "disconnected", options);
 }
 
-module.exports = { BusyError, CserfError, TooLargeError, UnavailableError, isRetryable, refusalError, toCserfError };
+exports.BusyError = BusyError;
+exports.CserfError = CserfError;
+exports.TooLargeError = TooLargeError;
+exports.UnavailableError = UnavailableError;
+exports.isRetryable = isRetryable;
+exports.refusalError = refusalError;
+exports.toCserfError = toCserfError;

@@ -30,4 +30,4 @@ function onInterrupt(callback) {
   };
 }
 
-module.exports = { onInterrupt };
+exports.onInterrupt = onInterrupt;

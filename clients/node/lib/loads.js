@@ -38,25 +38,24 @@ class Ticket {
 
 /** @type {AsyncLocalStorage<{ isLoading: boolean }>} A task that a loader has started can outlive the load. */
 const loading = new AsyncLocalStorage();
-let pendingLoads = 0;
 
 /** @template Value @param {() => Value | PromiseLike<Value>} load */
 async function runLoader(load) {
   const state = { isLoading: true };
-  pendingLoads++;
   try {
     // The await is inside, because a query builder does its work only when then() is called.
     return await loading.run(state, async () => await load());
   } finally {
     state.isLoading = false;
-    // Before Node.js 24, an enabled storage slows down every promise of the application.
-    if (--pendingLoads === 0) loading.disable();
   }
 }
 
 /** Whether the running code is part of a load that has not ended. */
 function isInLoader() {
-  return pendingLoads > 0 && loading.getStore()?.isLoading === true;
+  return loading.getStore()?.isLoading === true;
 }
 
-module.exports = { TURNS_MAX, Ticket, isInLoader, runLoader };
+exports.TURNS_MAX = TURNS_MAX;
+exports.Ticket = Ticket;
+exports.isInLoader = isInLoader;
+exports.runLoader = runLoader;

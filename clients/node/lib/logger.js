@@ -25,4 +25,4 @@ function safeLogger(logger) {
   return { warn: write("warn"), error: write("error"), info: (message) => void info(message).catch(() => {}) };
 }
 
-module.exports = { safeLogger };
+exports.safeLogger = safeLogger;

@@ -5,12 +5,12 @@
 "use strict";
 
 const { Agent, url } = require("./agent.js");
-const { Deferred } = require("./deferred.js");
 const { CserfError, TooLargeError } = require("./errors.js");
 const { within } = require("./timers.js");
 const { Window } = require("./window.js");
 
 /** @import { Standalone } from "./standalone.js" */
+/** @typedef {PromiseWithResolvers<void>} Deferred */
 
 const CLEAR = ""; // the payload that stands for all keys
 const QUEUED_KEYS_MAX = 4096;
@@ -65,7 +65,8 @@ class Outbox {
     const { promise } = this.#enqueue(key);
     this.#sendWaiting();
     if (!this.#isAgentAvailable) return undefined;
-    const caller = new Deferred();
+    /** @type {Deferred} */
+    const caller = Promise.withResolvers();
     this.#callers.add(caller);
     promise.then(() => caller.resolve());
     return within(ACCEPT_TIMEOUT_MS, caller.promise).finally(() => this.#callers.delete(caller));
@@ -104,12 +105,12 @@ class Outbox {
       accepted?.resolve(queued.promise);
       return queued;
     }
-    if (/\p{Surrogate}/u.test(key)) return this.#enqueue(CLEAR, "a key is not valid Unicode", accepted);
+    if (!key.isWellFormed()) return this.#enqueue(CLEAR, "a key is not valid Unicode", accepted);
     if (key !== CLEAR && this.#waiting.size >= QUEUED_KEYS_MAX) {
       return this.#enqueue(CLEAR, `more than ${QUEUED_KEYS_MAX} keys are waiting`, accepted);
     }
     if (reason) this.#logger.warn(`cserf: Sending "${this.#eventName}" for the whole cache: ${reason}`);
-    accepted ??= new Deferred();
+    accepted ??= Promise.withResolvers();
     this.#waiting.set(key, accepted);
     return accepted;
   }
@@ -176,4 +177,5 @@ class Outbox {
   }
 }
 
-module.exports = { CLEAR, Outbox };
+exports.CLEAR = CLEAR;
+exports.Outbox = Outbox;

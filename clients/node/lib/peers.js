@@ -78,4 +78,5 @@ class Peers extends Emitter {
   }
 }
 
-module.exports = { Peers, owner };
+exports.Peers = Peers;
+exports.owner = owner;

@@ -115,4 +115,4 @@ class Pipeline {
   }
 }
 
-module.exports = { Pipeline };
+exports.Pipeline = Pipeline;

@@ -4,13 +4,12 @@
 // out only if that queue makes no progress.
 "use strict";
 
-const { Deferred } = require("./deferred.js");
 const { BusyError, CserfError, TooLargeError, isRetryable } = require("./errors.js");
 const { Window } = require("./window.js");
 
 /** @import { Agent } from "./agent.js" */
 /** @import { Standalone } from "./standalone.js" */
-/** @typedef {{ path: string, body: Buffer, queuedAt: number, isInFlight: boolean, accepted: Deferred }} Entry */
+/** @typedef {{ path: string, body: Buffer, queuedAt: number, isInFlight: boolean, accepted: PromiseWithResolvers<void> }} Entry */
 
 const SEND_TIMEOUT_MS = 5000;
 const QUEUED_EVENTS_MAX = 16384;
@@ -37,7 +36,8 @@ class Sender {
     if (this.#closed) throw closedError();
     if (this.#queue.size >= QUEUED_EVENTS_MAX) throw new BusyError(`${QUEUED_EVENTS_MAX} events are already waiting`, "busy");
     if (this.isIdle) this.#tryingSince = undefined;
-    const entry = { path, body, queuedAt: performance.now(), isInFlight: false, accepted: new Deferred() };
+    /** @type {Entry} */
+    const entry = { path, body, queuedAt: performance.now(), isInFlight: false, accepted: Promise.withResolvers() };
     this.#queue.add(entry);
     this.#sendWaiting();
     return entry.accepted.promise;
@@ -95,4 +95,6 @@ function closedError() {
   return new CserfError("cannot send: the cluster has been closed", "closed");
 }
 
-module.exports = { SEND_TIMEOUT_MS, Sender, closedError };
+exports.SEND_TIMEOUT_MS = SEND_TIMEOUT_MS;
+exports.Sender = Sender;
+exports.closedError = closedError;

@@ -56,4 +56,5 @@ class Standalone {
   }
 }
 
-module.exports = { MEMBERS, Standalone };
+exports.MEMBERS = MEMBERS;
+exports.Standalone = Standalone;

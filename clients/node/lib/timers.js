@@ -35,4 +35,6 @@ function within(timeoutMs, promise) {
   });
 }
 
-module.exports = { backOff, backoffMs, within };
+exports.backOff = backOff;
+exports.backoffMs = backoffMs;
+exports.within = within;

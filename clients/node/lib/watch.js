@@ -139,4 +139,5 @@ class Watch extends EventEmitter {
   }
 }
 
-module.exports = { Watch, watchUrl };
+exports.Watch = Watch;
+exports.watchUrl = watchUrl;

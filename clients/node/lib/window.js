@@ -61,4 +61,4 @@ class Window {
   }
 }
 
-module.exports = { Window };
+exports.Window = Window;
