@@ -17,11 +17,9 @@ import time
 from typing import Any, Callable, Iterator, NamedTuple
 
 from api_rows import TIMEOUT_SECONDS, percentile_99
-from client_rows import MEMBERS, REDIS_HOST, REDIS_PORT, start, start_redis
+from client_rows import MEMBERS, REDIS_HOST, REDIS_PORT, require_node_packages, start, start_redis
 from latency_rows import quiet_agents
-from row import Row, Skipped
-# This is in tests/support, which `clusters` has put on the path.
-from agents import REPOSITORY  # type: ignore
+from row import Row
 
 PROCESSES = {"a busy Python worker": [sys.executable, "bench/busy_replica.py"],
              "a saturated Node.js server": ["node", "bench/busy_replica.cjs"]}
@@ -136,6 +134,5 @@ def rows_of(bench: Any, process: str) -> Iterator[Row]:
 def busy_rows(bench: Any) -> Iterator[Row]:
     python, node = PROCESSES
     yield from rows_of(bench, python)
-    if not (REPOSITORY / "build/node/node_modules").exists():
-        raise Skipped("Express and the Redis client for Node.js are missing; run: tools/install-node-packages")
+    require_node_packages()
     yield from rows_of(bench, node)

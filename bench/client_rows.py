@@ -13,8 +13,9 @@ from typing import Any, Callable, Iterator
 from api_rows import TIMEOUT_SECONDS, percentile_99
 from latency_rows import quiet_agents
 from row import Row, Skipped
-# This is in tests/support, which `clusters` has put on the path.
+# These are in tests/support, which `clusters` has put on the path.
 from agents import REPOSITORY, environment, listening, wait_until  # type: ignore
+from node_packages import packages_problem  # type: ignore
 
 MEMBERS = 3
 PAUSE_SECONDS = 0.01  # between two invalidations
@@ -76,15 +77,18 @@ def hit_row(bench: Any, language: str, baseline: str, ratio: int) -> Row:
     return Row(f"cache hit in {language} (against {baseline})", ours, theirs, "ns", ratio=ratio, target=str(ratio))
 
 
+def require_node_packages() -> None:
+    if problem := packages_problem():
+        raise Skipped(problem)
+
+
 def cache_hit_rows(bench: Any) -> Iterator[Row]:
     yield hit_row(bench, "Python", "cachetools.cached", ratio=1)
-    if not (REPOSITORY / "build/node/node_modules").exists():
-        raise Skipped("lru-cache is missing; run: tools/install-node-packages")
+    require_node_packages()
     yield hit_row(bench, "Node.js", "lru-cache's fetch", ratio=2)
 
 
 def client_rows(bench: Any) -> Iterator[Row]:
     yield invalidation_row(bench, "Python")
-    if not (REPOSITORY / "build/node/node_modules").exists():
-        raise Skipped("the Redis client for Node.js is missing; run: tools/install-node-packages")
+    require_node_packages()
     yield invalidation_row(bench, "Node.js")

@@ -31,6 +31,11 @@ jobs:
           init-shell: none
           generate-run-shell: false
 
+      # Debian's Node.js is too old, so the container gets this one. It needs libatomic1.
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+
       - name: Prepare the kernel
         run: |
           # The sanitizers of GCC 12 and Clang 14 crash at startup with Ubuntu's 32 bits of ASLR entropy.
@@ -50,9 +55,11 @@ jobs:
             --sysctl net.ipv6.conf.all.disable_ipv6=0 --env LANG=C.UTF-8 --env CI --env COMMAND \
             --volume "$GITHUB_WORKSPACE:/checkout:ro" \
             --volume "$RUNNER_TEMP/micromamba-bin/micromamba:/usr/local/bin/micromamba:ro" \
+            --volume "$(dirname "$(command -v node)")/..:/opt/node:ro" \
             debian:12 sh -ec '
               apt-get update -qq
-              DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends make ca-certificates
+              DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends make ca-certificates libatomic1
+              ln -s /opt/node/bin/node /opt/node/bin/npm /usr/local/bin
               cp -R /checkout /cserf
               cd /cserf
               exec sh -ec "$COMMAND"'

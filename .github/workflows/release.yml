@@ -22,15 +22,22 @@ jobs:
       - name: Name the image
         run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
 
+      # Debian's Node.js is too old, so the container gets this one. It needs libatomic1.
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+
       # Packages built on Debian 12 also install on 13. It has no kubectl, so the container gets the runner's.
       # --privileged lets podman assemble the image. The copy belongs to root, because git refuses another user's.
       - name: make dist
         run: |
           docker run --rm --privileged --init --env IMAGE --env LANG=C.UTF-8 \
             --volume "$GITHUB_WORKSPACE:/checkout" --volume "$(command -v kubectl):/usr/local/bin/kubectl:ro" \
+            --volume "$(dirname "$(command -v node)")/..:/opt/node:ro" \
             debian:12 sh -ec '
               apt-get update -qq
-              DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends make git
+              DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends make git libatomic1
+              ln -s /opt/node/bin/node /opt/node/bin/npm /usr/local/bin
               cp -R /checkout /cserf
               cd /cserf
               make dist

@@ -35,5 +35,8 @@ jobs:
       - run: make down
       - run: make release && dist/serf version
 
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: make test

@@ -22,6 +22,7 @@ import nginx
 from agents import OURS, REPOSITORY, TIMEOUT_S, listening, next_host, wait_until
 from dns_client import ask
 from namespace import require_nft
+from node_packages import require_node
 from steady_requests import Result, SteadyRequests
 from web_machines import PORT, firewall
 
@@ -61,7 +62,10 @@ def build(runtime, directory, java_edits=()):
     if runtime == "go":
         subprocess.run([installed("go"), "build", "-o", "driver", "driver.go", "services.go"], cwd=directory, check=True)
         return ["./driver"]
-    return [installed("node"), "driver.mjs"] if runtime == "node" else [sys.executable, "driver.py"]
+    if runtime == "node":
+        require_node()
+        return ["node", "driver.mjs"]
+    return [sys.executable, "driver.py"]
 
 
 class RequestFailed(Exception):

@@ -6,7 +6,6 @@ generated clients do."""
 import importlib.util
 import json
 import queue
-import shutil
 import subprocess
 import sys
 import threading
@@ -15,6 +14,7 @@ import pytest
 
 from agents import OURS, TIMEOUT_S, environment
 from http_api import Api
+from node_packages import require_node
 
 PYTHON = """
 import asyncio, json, sys, time
@@ -78,7 +78,9 @@ KEYS = ["user:42", "café", "ключ:鍵:🔑", "a\u0085b\u2028c\u2029d\x0ce\x1
 
 class Client:
     def __init__(self, name, agent):
-        if not (shutil.which("node") if name == "fetch" else importlib.util.find_spec(name)):
+        if name == "fetch":
+            require_node()
+        elif not importlib.util.find_spec(name):
             pytest.skip(f"{name} is not installed; run: tools/install-packages test")
         command = ["node", "--input-type=module", "-e"] if name == "fetch" else [sys.executable, "-c"]
         self.process = subprocess.Popen([*command, CLIENTS[name], f"http://{agent.rpc_address}/v1/watch"],

@@ -9,6 +9,7 @@ from collections import defaultdict
 from pathlib import Path
 
 from agents import OURS, REPOSITORY, TIMEOUT_S, environment, wait_until
+from node_packages import require_node
 
 HERE = Path(__file__).parent
 DRIVERS = {"python": [sys.executable, HERE / "driver.py"], "node": ["node", HERE / "driver.mjs"]}
@@ -17,6 +18,12 @@ OTHER = {"python": "node", "node": "python"}
 
 class ClientError(Exception):
     """The client has raised an error. The text is "TYPE CODE: MESSAGE"."""
+
+
+def require_language(language):
+    """Skips the test if this machine cannot run that language's client."""
+    if language == "node":
+        require_node()
 
 
 def client_environment(agent, clients=REPOSITORY / "clients", **variables):
@@ -31,6 +38,7 @@ def restart(agent, *join):
 
 def run_script(language, agent, source):
     """Runs a program that makes its own assertions, and returns its output and its log."""
+    require_language(language)
     words = {"python": [sys.executable, "-Wignore::DeprecationWarning", "-c"], "node": ["node", "-e"]}[language]
     done = subprocess.run([*words, textwrap.dedent(source)], cwd=REPOSITORY / "clients" / language, text=True,
                           env=client_environment(agent), capture_output=True, timeout=TIMEOUT_S, check=False)
@@ -42,6 +50,7 @@ class App:
     """One process. Calling it runs a command of its driver."""
 
     def __init__(self, directory, name, language, agent, options, variables):
+        require_language(language)
         self.directory, self.name, self.language, self.agent = directory, name, language, agent
         with open(directory / f"{name}.log", "w") as log:
             self.process = subprocess.Popen(

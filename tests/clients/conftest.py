@@ -1,25 +1,19 @@
 """Fixtures of the client scenarios. A test that takes `language` runs once for each client."""
 
-import shutil
 import sys
 from pathlib import Path
 
 import pytest
 
 from agents import OURS
-from client_apps import DRIVERS, Apps
+from client_apps import DRIVERS, Apps, require_language
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "faults"))  # its network and agents
 
 
-@pytest.fixture(autouse=True)
-def node_is_installed():
-    if not shutil.which("node"):
-        pytest.skip("Node.js is not installed: apt-get install nodejs")
-
-
 @pytest.fixture(params=DRIVERS)
 def language(request):
+    require_language(request.param)
     return request.param
 
 

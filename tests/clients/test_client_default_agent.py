@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from agents import OURS, REPOSITORY, TIMEOUT_S, environment, next_host, wait_until
+from client_apps import require_language
 from go_programs import build_with_job_package
 from namespace import NEEDS_ROOT, NOBODY, can_switch_user
 
@@ -40,6 +41,7 @@ class Machine:
         (directory / "serf").chmod(0o750)
         shutil.copytree(REPOSITORY / "clients", directory / "clients", ignore=shutil.ignore_patterns("node_modules"))
         shutil.copy(OURS.path, directory / "program")
+        shutil.copy(REPOSITORY / "tools/check-node", directory)
 
     def command(self, user, *words):
         return ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /var/lib && cd / && exec "$@"', self.directory,
@@ -63,6 +65,10 @@ class Machine:
         wait_until(lambda: name in self.members(f"-rpc-addr={address}", SERF_RPC_AUTH=token), f"{name} listens")
 
     def start_application(self, job="backup", user=0, **variables):
+        if self.language == "node" and user != 0:  # Node.js may be installed in a private home directory.
+            check = subprocess.run(self.command(user, "/var/lib/check-node"), capture_output=True, text=True, check=False)
+            if check.returncode != 0:
+                pytest.skip(f"for an unprivileged user, {check.stderr.strip()}")
         return self.start(user, *PROGRAMS[self.language], job, **variables)
 
     def set_up(self):
@@ -79,6 +85,7 @@ class Machine:
 def machine(request, cluster, tmp_path):
     if not can_switch_user():
         pytest.skip(NEEDS_ROOT)
+    require_language(request.param)
     made = Machine(cluster, tmp_path / "lib", request.param)
     if request.param == "go":
         shutil.copy(request.getfixturevalue("go_program"), made.directory)

@@ -8,7 +8,7 @@ import textwrap
 import pytest
 
 from agents import OURS, REPOSITORY, TIMEOUT_S, wait_until
-from client_apps import run_script
+from client_apps import require_language, run_script
 from http_api import Api
 
 PROGRAM = """
@@ -158,6 +158,7 @@ STUCK_PROGRAMS = {"python at exit": """
 @pytest.mark.parametrize("program", STUCK_PROGRAMS)
 def test_a_second_ctrl_c_ends_the_wait_for_a_job(tmp_path, program):
     language, output = program.split()[0], tmp_path / "output"
+    require_language(language)
     words = {"python": [sys.executable, "-u", "-c"], "node": ["node", "-e"]}[language]
     with output.open("w") as file:
         process = subprocess.Popen([*words, textwrap.dedent(STUCK_PROGRAMS[program])], cwd=REPOSITORY / "clients" / language,

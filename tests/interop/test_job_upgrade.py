@@ -2,13 +2,13 @@
 
 Each member has a Python worker, a Node.js worker and a `serf run`, which belongs to the same release as the workers."""
 
-import shutil
 import subprocess
 import sys
 
 import pytest
 
 from agents import OURS, REPOSITORY, BackgroundCommand, environment, next_host, timeout_after, wait_until
+from node_packages import require_node
 from previous import COMMIT, previous_release
 
 pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]  # The last release has to be built.
@@ -94,8 +94,7 @@ def wait_runners(directory, other_than=None):
 
 @pytest.mark.parametrize("steps", [STEPS, STEPS[::-1]], ids=["agents first", "clients first"])
 def test_no_job_overlaps_in_a_rolling_upgrade_or_a_rollback(cluster, tmp_path, steps):
-    if not shutil.which("node"):
-        pytest.skip("Node.js is not installed")
+    require_node()
     old, new = (previous_release(), tmp_path / "clients"), (OURS, REPOSITORY / "clients")
     archive = subprocess.run(["git", "-C", REPOSITORY, "archive", COMMIT, "clients"], capture_output=True, check=True).stdout
     subprocess.run(["tar", "-x", "-C", tmp_path], input=archive, check=True)

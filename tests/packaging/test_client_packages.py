@@ -12,10 +12,9 @@ import pytest
 from agents import OURS, REPOSITORY, TIMEOUT_S, environment
 from containers import version
 from manual import sections
-from node_packages import NODE_MODULES, require_node_packages
+from node_packages import require_node, require_node_packages
 
 INSTALL = sections("client-libraries.md")["Install"]
-NPM = REPOSITORY / "tools/npm"
 PYTHON_PROGRAM = """
 import importlib.metadata, json, cserf
 with cserf.connect() as cluster:
@@ -49,7 +48,7 @@ def documented_arguments(program):
 
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory):
-    require_node_packages()  # So npm is there too.
+    require_node()
     directory = tmp_path_factory.mktemp("packages")
     output_of(directory, REPOSITORY / "tools/build-clients", ".")
     return directory
@@ -86,7 +85,7 @@ def test_pip_installs_from_a_git_url(cluster, tmp_path):
 def node_project(packages, tmp_path_factory):
     directory = shutil.copytree(packages, tmp_path_factory.mktemp("node") / "project")
     (directory / "package.json").write_text("{}", "utf-8")
-    output_of(directory, NPM, *documented_arguments("npm"), "--offline", "--cache=cache")
+    output_of(directory, "npm", *documented_arguments("npm"), "--offline", "--no-audit", "--no-update-notifier", "--cache=cache")
     return directory
 
 
@@ -105,8 +104,8 @@ def test_the_installed_node_client_connects(node_project, cluster, kind, stateme
 
 
 def test_typescript_finds_the_installed_declarations_from_both_kinds_of_module(node_project):
-    names = "program.mts", "program.cts"
+    modules, names = require_node_packages(), ("program.mts", "program.cts")
     for name in names:
         (node_project / name).write_text(TYPESCRIPT_PROGRAM, "utf-8")
-    output_of(node_project, NODE_MODULES / ".bin/tsc", "--strict", "--noEmit", "--module", "nodenext", "--lib", "es2025",
-              "--typeRoots", NODE_MODULES / "@types", "--types", "node", *names)
+    output_of(node_project, modules / ".bin/tsc", "--strict", "--noEmit", "--module", "nodenext", "--lib", "es2025",
+              "--typeRoots", modules / "@types", "--types", "node", *names)

@@ -280,6 +280,30 @@ def test_a_server_that_was_installed_before_apt_failed_is_disabled(programs, tmp
     assert calls == ["haproxy disable"]
 
 
+# --- tools/check-node ---
+
+
+@pytest.mark.parametrize("node, has_npm, cause", [
+    (None, True, "node is not in the PATH"), ("exit 127", True, "/node does not run"), ("echo v25.9.0", True, "/node is v25.9.0"),
+    ("echo unknown", True, "/node is unknown"), ("echo v26.0.0", False, "npm is not in the PATH"),
+    ("echo v26.0.0", True, None), ("echo v100.0.0", True, None)])
+def test_a_missing_or_old_node_is_reported_in_one_line_with_its_fix(programs, node, has_npm, cause):
+    if node:
+        programs("node", node)
+    if has_npm:
+        programs("npm")
+    done = subprocess.run([ROOT / "tools/check-node"], capture_output=True, text=True, check=False, env={"PATH": programs.path})
+    assert done.returncode == bool(cause)
+    assert re.fullmatch(f"Node.js 26 .*{cause}; install .*\n" if cause else "", done.stderr)
+
+
+def test_a_target_that_cannot_work_without_node_checks_it_before_it_installs_anything():
+    for target in ("lint", "test-ci", "test-all", "clients", "dist"):
+        assert "tools/check-node" in commands_of(target).partition("tools/install-packages")[0], target
+    for target in ("check", "test", "test-packaging", "bench"):
+        assert not re.search(r"(?m)check-node|install-node-packages$", commands_of(target)), target
+
+
 # --- tools/install-kubernetes-tools ---
 
 
@@ -287,7 +311,9 @@ def test_a_server_that_was_installed_before_apt_failed_is_disabled(programs, tmp
 def install_tools(programs, tmp_path):
     """Runs the tool in an empty tree, on a machine whose apt knows no package. Returns the process and the tools."""
     (tmp_path / "tools").mkdir()
-    shutil.copy(ROOT / "tools/install-kubernetes-tools", tmp_path / "tools")
+    for name in ("install-kubernetes-tools", "check-node"):
+        shutil.copy(ROOT / "tools" / name, tmp_path / "tools")
+    programs("node", "echo v26.0.0")
     programs("apt-cache", "exit 100")
 
     def run(*arguments):
@@ -324,6 +350,14 @@ def test_a_failed_download_is_tried_again_and_a_finished_one_is_not(install_tool
     assert (done.returncode, done.stdout, tools) == (0, "", {"kubectl", "node_modules"})
 
 
+def test_an_old_node_installs_no_schemas(install_tools, programs):
+    programs("kubectl", "echo Kustomize Version: v5.4.2")
+    programs("node", "echo v20.19.2")
+    programs("npm", 'mkdir "$3/node_modules"')
+    done, tools = install_tools("kubectl", "schemas")
+    assert done.returncode == 1 and "is v20.19.2" in done.stderr and tools == {"kubectl"}
+
+
 # --- tools/install-node-packages ---
 
 
@@ -331,8 +365,9 @@ def test_a_failed_download_is_tried_again_and_a_finished_one_is_not(install_tool
 def install_node_packages(programs, tmp_path):
     """Runs the tool in an empty tree."""
     shutil.copytree(ROOT / "tools/node", tmp_path / "tools/node")
-    for name in ("install-node-packages", "npm"):
+    for name in ("install-node-packages", "check-node"):
         shutil.copy(ROOT / "tools" / name, tmp_path / "tools")
+    programs("node", "echo v26.0.0")
     return lambda *arguments: subprocess.run([tmp_path / "tools/install-node-packages", *arguments], capture_output=True,
                                              text=True, check=False, env={"PATH": programs.path})
 
@@ -348,11 +383,13 @@ def test_npm_packages_are_installed_again_only_after_a_failure_or_a_change(insta
     assert "Installing" in install_node_packages().stdout
 
 
-def test_corepack_stands_in_for_a_missing_npm(install_node_packages, programs):
-    programs("node")
-    programs("corepack", 'mkdir "$4/node_modules"')
-    done = install_node_packages()
-    assert done.returncode == 0, done.stderr
+@pytest.mark.parametrize("arguments, status", [([], 1), (["--optional"], 0)])
+def test_an_old_node_installs_no_npm_packages(install_node_packages, programs, tmp_path, arguments, status):
+    programs("node", "echo v20.19.2")
+    programs("npm", 'mkdir -p "$3/node_modules"')
+    done = install_node_packages(*arguments)
+    assert done.returncode == status and "is v20.19.2" in done.stderr
+    assert not (tmp_path / "build").exists()
 
 
 def test_a_set_of_large_npm_packages_has_a_directory_of_its_own(install_node_packages, programs, tmp_path):

@@ -12,10 +12,10 @@ import pytest
 import yaml
 
 from agents import REPOSITORY
+from node_packages import require_node
 
 DIRECTORY = REPOSITORY / "kubernetes"
 TOOLS = REPOSITORY / "build/kubernetes-tools"
-NODE = shutil.which("node", path=f"{TOOLS}/node/bin:{os.environ['PATH']}")
 CHECK = Path(__file__).with_name("check_manifests.mjs")
 TOOL_SECONDS = 150
 MISSING = {
@@ -32,7 +32,9 @@ def require_tools(*names):
 
     tool() and problems() call this themselves, so a test only needs it for a tool that it runs in another way."""
     for name in names or ["kubectl"]:
-        if not (NODE and (TOOLS / "node_modules").is_dir() if name == "schemas" else os.access(TOOLS / "bin" / name, os.X_OK)):
+        if name == "schemas":
+            require_node()
+        if not ((TOOLS / "node_modules").is_dir() if name == "schemas" else os.access(TOOLS / "bin" / name, os.X_OK)):
             pytest.skip(MISSING[name])
 
 
@@ -63,7 +65,7 @@ def parse(text):
 def checker():
     """The schema checker process. All tests share it, because loading the schemas takes a second. It exits at the end
     of its input."""
-    return subprocess.Popen([NODE, str(CHECK), str(TOOLS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+    return subprocess.Popen(["node", str(CHECK), str(TOOLS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                             encoding="utf-8")
 
 
