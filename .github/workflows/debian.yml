@@ -1,4 +1,5 @@
 # Runs one command for the other workflows, as root in a Debian container, because the make targets need Debian's packages.
+# The image is Debian with GCC 16 as its compiler.
 #
 # The job starts that container itself instead of using `container:`, because the host's kernel has to be prepared first.
 name: debian
@@ -38,8 +39,6 @@ jobs:
 
       - name: Prepare the kernel
         run: |
-          # The sanitizers of GCC 12 and Clang 14 crash at startup with Ubuntu's 32 bits of ASLR entropy.
-          sudo sysctl -w vm.mmap_rnd_bits=28
           # Tests that run as an ordinary user create user namespaces, which Ubuntu restricts.
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
           # The host's AppArmor profile for man would also confine the container's man. It may not be loaded.
@@ -56,10 +55,12 @@ jobs:
             --volume "$GITHUB_WORKSPACE:/checkout:ro" \
             --volume "$RUNNER_TEMP/micromamba-bin/micromamba:/usr/local/bin/micromamba:ro" \
             --volume "$(dirname "$(command -v node)")/..:/opt/node:ro" \
-            debian:12 sh -ec '
+            gcc:16 sh -ec '
               apt-get update -qq
               DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends make ca-certificates libatomic1
               ln -s /opt/node/bin/node /opt/node/bin/npm /usr/local/bin
+              micromamba create --yes --quiet --prefix /opt/cmake --channel conda-forge cmake=4.4
+              ln -s /opt/cmake/bin/cmake /usr/local/bin
               cp -R /checkout /cserf
               cd /cserf
               exec sh -ec "$COMMAND"'

@@ -21,7 +21,7 @@ jobs:
       command: .ci/run
 
   ubuntu:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04 # the first with Clang 22
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
