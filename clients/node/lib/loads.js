@@ -38,21 +38,24 @@ class Ticket {
 
 /** @type {AsyncLocalStorage<{ isLoading: boolean }>} A task that a loader has started can outlive the load. */
 const loading = new AsyncLocalStorage();
+let pendingLoads = 0; // Most cache hits need only this, which is cheaper to read than the storage.
 
 /** @template Value @param {() => Value | PromiseLike<Value>} load */
 async function runLoader(load) {
   const state = { isLoading: true };
+  pendingLoads++;
   try {
     // The await is inside, because a query builder does its work only when then() is called.
     return await loading.run(state, async () => await load());
   } finally {
     state.isLoading = false;
+    pendingLoads--;
   }
 }
 
 /** Whether the running code is part of a load that has not ended. */
 function isInLoader() {
-  return loading.getStore()?.isLoading === true;
+  return pendingLoads > 0 && loading.getStore()?.isLoading === true;
 }
 
 exports.TURNS_MAX = TURNS_MAX;
