@@ -95,7 +95,7 @@ async function work(perform) {
   began = performance.now();
   if (settings.is_busy || !isSender) await sleep(settings.seconds * 1000);
   while (isMeasuring()) {
-    await sleep(msUntilDue());
+    await sleep(Math.max(msUntilDue(), 0));
     void performIfDue(perform);
   }
 }
