@@ -54,7 +54,7 @@ def test_fortify_is_added_only_where_it_works_and_is_not_set(tmp_path, name, pre
     output_of(MESON, "setup", build, REPOSITORY, "-Dtests=false", *options, CC=compiler(tmp_path, name, predefined))
     assert fortify_levels(build) == levels
     assert "-z,relro,-z,now" in command_for(build, "serf")
-    assert {"-std=gnu23", "-fstack-protector-strong"} <= set(command_for(build, "/packet.c.o").split())
+    assert {"-std=gnu2x", "-fstack-protector-strong"} <= set(command_for(build, "/packet.c.o").split())
 
 
 def test_an_old_compiler_is_refused_with_the_versions_that_will_do(tmp_path):
