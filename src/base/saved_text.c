@@ -16,11 +16,18 @@ bool saved_text_accept(struct buffer *text, struct buffer *error)
     return true;
 }
 
+static bool is_visible_ascii(uint8_t byte)
+{
+    return byte > ' ' && byte <= '~';
+}
+
 /* Returns the size of the whitespace character, no-break space or byte order mark at the start of
  * the text (or at its end, if `end` is set), or 0 if there is none. */
 static size_t space_at(struct span text, bool end)
 {
     static const char *const spaces[] = {" ", "\n", "\r", "\t", "\v", "\f", "\xc2\xa0", UTF8_MARK};
+    if (text.size == 0 || is_visible_ascii(text.data[end ? text.size - 1 : 0]))
+        return 0;
     for (size_t i = 0; i < sizeof(spaces) / sizeof(spaces[0]); i++) {
         size_t size = strlen(spaces[i]);
         if (text.size >= size &&
