@@ -26,7 +26,7 @@ from sidecar import (SELECTED, SIDECAR_COMPONENT, recipe_path, running_chart, sh
 from sidecar_routes import WAITING_COMPONENT
 from task_ledger import TaskLedger, replica_of
 
-pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
 
 IMAGE = f"cserf:{version()}"
 ARCHIVE = REPOSITORY / f"dist/cserf-image-{version()}.tar"

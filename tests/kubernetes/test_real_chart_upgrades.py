@@ -23,7 +23,7 @@ from real.namespace import Namespace
 from sidecar import running_chart, shop_deployment, write_application
 from testrunner.released import accepted
 
-pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
 
 RELEASE = accepted()[0]  # the commit of the last one
 IMAGE, RELEASED_IMAGE = f"cserf:{version()}", f"cserf:{version(RELEASE)}"

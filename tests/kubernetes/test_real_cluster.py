@@ -18,7 +18,7 @@ from real.findings import PodFindings
 from real.namespace import Namespace
 from testrunner.released import accepted
 
-pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
 
 BASE = "kubernetes/base"
 CHART = "kubernetes/helm/serf"

@@ -26,7 +26,7 @@ from real.namespace import Namespace
 from real.reader import Reader
 from steady_requests import SteadyRequests, request
 
-pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
 
 PROXY_IMAGE = "cserf-haproxy:example"
 LOCALHOST = "127.0.0.1"

@@ -19,7 +19,7 @@ from manual import sections
 from real import cluster, configuration
 from sidecar import example, example_text, example_values, running_chart, third_party_chart
 
-pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
 
 IMAGE = f"cserf:{version()}"
 APPLICATION = {"name": "shop", "image": IMAGE,

@@ -9,7 +9,7 @@ from real import cluster
 from scheduling import scenarios
 from scheduling.application import ARCHIVES, TIMEOUT_S, Application
 
-pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
 
 
 @pytest.fixture(scope="module")

@@ -22,7 +22,7 @@ from sidecar import SELECTED, example_text, recipe, recipe_path, write_applicati
 from sidecar_routes import (KEYRING, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, VARIABLE, VARIABLE_SECRET, Kustomize,
                             LibraryChart)
 
-pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
 
 IMAGE = f"cserf:{version()}"
 WORKLOAD, PODS = "deployment/shop", "app=shop"

@@ -28,7 +28,7 @@ def tree(tmp_path, monkeypatch):
     (tmp_path / "meson_options.txt").touch()
     (tmp_path / "tests/tools").mkdir(parents=True)
     (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers =\n slow\n artifact\n unsanitized\n sanitized_in_ci\n"
-                                         " unsharded_in_test_all\n alone\n")
+                                         " unsharded_in_test_all\n alone\n heavy\n")
     return tmp_path
 
 

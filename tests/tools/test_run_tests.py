@@ -1,10 +1,12 @@
 """Tests of tools/run-tests, on a small source tree that takes no time to build."""
 
+import functools
 import os
 import re
 import shutil
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -157,6 +159,29 @@ def test_a_file_that_needs_the_cpus_runs_with_no_other_beside_it(tree):
         write(tree, f"test_{name}.py", f"import pytest, time\n\npytestmark = {marks}\n\n{test}")
     assert run(tree, "suites").returncode == 0
     assert (tree / "order").read_text().splitlines()[4:] == ["test_a begins", "test_a ends", "test_c begins", "test_c ends"]
+
+
+def test_one_heavy_job_runs_per_cpu_and_holds_up_no_other(monkeypatch):
+    monkeypatch.setattr(schedule, "CPUS", 2)
+    monkeypatch.setattr(schedule.stalls, "worst_since", lambda _: 0)
+    light_has_run, lock, running, most = threading.Event(), threading.Lock(), set(), []
+
+    def heavy(name):
+        with lock:
+            running.add(name)
+            most.append(len(running))
+        assert light_has_run.wait(60)
+        with lock:
+            running.remove(name)
+        return Tally(passed=1)
+
+    def light():
+        wait_until(lambda: len(most) >= 2, "two heavy jobs have started")
+        light_has_run.set()
+        return Tally(passed=1)
+    jobs = [schedule.Job(name, functools.partial(heavy, name), heavy=True, guess_s=100) for name in "abcde"]
+    assert schedule.Schedule([*jobs, schedule.Job("light", light)], set()).run().passed == 6
+    assert max(most) == 2
 
 
 def test_the_remaining_time_shrinks_while_a_long_job_runs(monkeypatch):

@@ -1,7 +1,8 @@
 """Runs jobs in parallel, and shows progress with an estimate of the remaining time.
 
 There are two pools. Builds, simulations and fuzzers are CPU-bound, so one runs per CPU. Test files with real agents
-mostly wait for protocol timers, so many run at once; but no new one starts while the machine is overloaded."""
+mostly wait for protocol timers, so many run at once; but no new one starts while the machine is overloaded.
+That check comes too late for a heavy file, whose load builds up after its start, so only one of those runs per CPU."""
 
 import json
 import os
@@ -35,6 +36,7 @@ class Job:
     run: Callable[[], Tally]
     cpu_bound: bool = False
     alone: bool = False          # runs at the end of its round, with no other job beside it
+    heavy: bool = False          # mostly waits, but keeps much of a CPU busy meanwhile
     after: tuple[str, ...] = ()  # jobs that must finish first; those that are not in this schedule count as finished
     parts: int = 1               # the number of shards of its test file
     guess_s: float = DEFAULT_S   # for all shards together, if no duration is recorded
@@ -117,6 +119,8 @@ class Schedule:
     def _can_start(self, job: Job) -> bool:
         if job.alone and (len(self.started) > len(self.took) or not all(other.alone for other in self.jobs)):
             return False
+        if job.heavy and sum(other.heavy and other.name in self.started.keys() - self.took for other in self.all) >= CPUS:
+            return False
         return all(name in self.took or name not in self.seconds for name in job.after)
 
     def _next(self, cpu_bound: bool) -> Job | None:
@@ -170,6 +174,7 @@ class Schedule:
                      for job in self.all if job.name not in self.took}
         shares = [sum(seconds for job, seconds in remaining.items() if job.cpu_bound == cpu_bound) / count
                   for cpu_bound, count in ((True, CPUS), (False, self.waiting_at_once))]
+        shares.append(sum(seconds for job, seconds in remaining.items() if job.heavy) / CPUS)
         return max(*shares, *remaining.values())
 
     def _show(self, job: Job, tally: Tally) -> None:
