@@ -55,6 +55,13 @@ ENVIRONMENT = {"PATH": "/app:/usr/bin:/bin:/usr/sbin:/sbin", "SERF_CONFDIR": "/e
                "SERF_AGENT_NODE_NAME": "pod", "SERF_AGENT_RPC_AUTH": "precious"}
 
 
+def components(root):
+    """Returns the entries of the bill of materials: cserf's, those of Debian's packages, and the others."""
+    cserf, *rest = json.loads((root / "usr/share/doc/cserf/sbom.cdx.json").read_text("utf-8"))["components"]
+    packages = [each for each in rest if each["purl"].startswith("pkg:deb/")]
+    return cserf, packages, [each for each in rest if each not in packages]
+
+
 def test_every_tool_is_one_that_busybox_has(layers):
     listed = subprocess.run(["/bin/busybox", "--list"], capture_output=True, text=True, check=True)
     assert set(APPLETS) <= set(listed.stdout.split())
@@ -64,7 +71,7 @@ def test_every_tool_is_one_that_busybox_has(layers):
 @pytest.mark.parametrize("default", [False, True], ids=["minimal", "default"])
 def test_everything_in_an_image_is_listed_and_has_its_license(layers, default_root, default):
     root = default_root if default else layers / "minimal"
-    cserf, *packages = json.loads((root / "usr/share/doc/cserf/sbom.cdx.json").read_text("utf-8"))["components"]
+    cserf, packages, others = components(root)
     assert cserf["name"] == "cserf" and "Mozilla Public" in (root / "usr/share/doc/cserf/LICENSE").read_text("utf-8")
     # The linker's command line is independent of the list that the bill of materials is made from.
     link = re.search(r"(?m)^build serf: .*\n LINK_ARGS = (.*)", (REPOSITORY / "build-release/build.ninja").read_text("utf-8"))[1]
@@ -73,6 +80,10 @@ def test_everything_in_an_image_is_listed_and_has_its_license(layers, default_ro
     names = {package["name"] for package in packages}
     assert {*re.findall(r"(?m)^[^:]+", owners), "libc6-dev", "ca-certificates"} <= names
     assert ("busybox-static" in names) == default
+    # The compiler's runtime is always linked in, but the compiler need not be Debian's.
+    has_debians_libgcc = any(name.startswith("libgcc") for name in names)
+    assert [each["name"] for each in others] == ([] if has_debians_libgcc else ["libgcc"])
+    assert all(each["licenses"] for each in others)
     for package in packages:
         assert re.match(rf"pkg:deb/debian/{package['name']}@\d", package["purl"])
         text = (root / f"usr/share/doc/{package['name']}/copyright").read_text("utf-8")
@@ -90,7 +101,7 @@ def test_scanners_find_the_distribution_and_the_source_of_each_package(layers, d
         command = ["dpkg-query", "--show", "--showformat=${Package} ${Version} ${source:Package} ${source:Version}\n", *words]
         return set(subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines())
     (tmp_path / "status").write_bytes(b"\n".join(path.read_bytes() for path in root.glob("var/lib/dpkg/status.d/*")))
-    _, *packages = json.loads((root / "usr/share/doc/cserf/sbom.cdx.json").read_text("utf-8"))["components"]
+    _, packages, _ = components(root)
     listed = {" ".join([each["name"], each["version"], *(entry["value"] for entry in each["properties"])]) for each in packages}
     assert listed == query(f"--admindir={tmp_path}") == query(*(each["name"] for each in packages))
 
