@@ -31,9 +31,11 @@ def balancer_root(tmp_path_factory):
         pytest.skip("haproxy or busybox is not installed: tools/install-packages test image")
     root = tmp_path_factory.mktemp("haproxy")
     program = shutil.which("haproxy")
-    libraries = re.findall(r"(/\S+) \(0x", subprocess.run(["ldd", program], capture_output=True, text=True, check=True).stdout)
+    linked = subprocess.run(["ldd", program], capture_output=True, text=True, check=True).stdout
+    # The root has no ld.so.cache, so its loader searches only the default directories.
+    libraries = [(path, f"/lib/{name}" if name else path) for name, path in re.findall(r"(?:(\S+) => )?(/\S+) \(0x", linked)]
     for path, name in [(program, "/bin/haproxy"), (shutil.which("busybox"), "/bin/sh"), (shutil.which("busybox"), "/bin/sleep"),
-                       *((library, library) for library in libraries)]:
+                       *libraries]:
         (root / name[1:]).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, root / name[1:])
     (root / "etc").mkdir(exist_ok=True)
