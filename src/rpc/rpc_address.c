@@ -80,7 +80,7 @@ bool rpc_address_parse(struct rpc_address *address, const char *text, struct buf
 {
     *address = (struct rpc_address){.kind = RPC_OVER_TCP};
     struct span bare = saved_value(span_text(text));
-    char *copy = strndup((const char *)bare.data, bare.size);
+    char *copy = span_copy_text(bare);
     bool good = copy && parse(address, copy, error);
     if (!copy)
         buffer_append_text(error, "out of memory");

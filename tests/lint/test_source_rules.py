@@ -14,12 +14,12 @@ import pytest
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
 # Functions that cannot be used safely, that check no bounds or errors, or that do not work in a static binary (c-ares
-# resolves names).
+# resolves names). strndup must not get the NULL of an empty span, so span_copy_text replaces it.
 BANNED_CALLS = """
     strcpy stpcpy strcat strncpy strncat sprintf vsprintf gets strtok strtok_r atoi atol atoll atof
     scanf sscanf fscanf alloca getaddrinfo getnameinfo gethostbyname gethostbyaddr getservbyname
     getservbyport getprotobyname getprotobynumber tmpnam mktemp system popen dlopen rand srand
-    setjmp longjmp
+    setjmp longjmp strndup
 """.split()
 
 

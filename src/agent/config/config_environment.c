@@ -211,7 +211,7 @@ static bool read_secret_file(struct agent_config *config, const struct config_ke
         return true;
     if (!value || secret_text(span_text(value)).size == 0) {
         config->origin = name;
-        char *path = strndup((const char *)bare.data, bare.size);
+        char *path = span_copy_text(bare);
         bool good = path && set_from_file(config, key, name, path, error);
         free(path);
         config->origin = NULL;
@@ -260,7 +260,7 @@ static bool read_value(struct agent_config *config, const struct config_key *key
     struct span text = key->secret ? secret_text(span_text(value))
                        : single    ? saved_value(span_text(value))
                                    : span_text(value);
-    char *copy = strndup((const char *)text.data, text.size);
+    char *copy = span_copy_text(text);
     bool good =
         copy && (*copy ? set_value(config, key, name, copy, error) : config_reset(config, key));
     free(copy);
@@ -300,7 +300,7 @@ static bool set_tag(struct agent_config *config, struct span tag, struct span va
 static bool read_tag(struct agent_config *config, const char *variable)
 {
     struct span name = name_of(variable);
-    char *text = strndup(variable, name.size);
+    char *text = span_copy_text(name);
     if (!text)
         return false;
     config->origin = text;

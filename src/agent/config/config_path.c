@@ -138,7 +138,7 @@ void config_texts_fini(struct config_texts *texts)
 void config_texts_leave_out(struct config_texts *texts, const char *path)
 {
     struct span bare = saved_value(span_text(path)); /* as the setting will be parsed */
-    char *copy = bare.size > 0 ? strndup((const char *)bare.data, bare.size) : NULL;
+    char *copy = bare.size > 0 ? span_copy_text(bare) : NULL;
     for (size_t i = 0; copy && i < texts->count; i++)
         if (texts->items[i].listed && is_same_file(texts->items[i].path, copy))
             texts->items[i].left_out = true;

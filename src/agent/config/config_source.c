@@ -150,9 +150,7 @@ void config_note_source(struct agent_config *config, const struct config_key *ke
     if (!items)
         return;
     sources->items = items;
-    const char *text = element.data ? (const char *)element.data : "";
-    struct config_source source = {strdup(config->origin), config->line,
-                                   strndup(text, element.size)};
+    struct config_source source = {strdup(config->origin), config->line, span_copy_text(element)};
     if (source.origin && source.element)
         items[sources->count++] = source;
     else
@@ -228,7 +226,7 @@ static void append_missing_value(struct buffer *out, const struct agent_config *
     if (!key->secret && key->type != CONFIG_LIST && key->type != CONFIG_MAP)
         append_value(&value, key, config);
     struct span bare = saved_value(buffer_span(&value));
-    char *text = bare.size > 0 ? strndup((const char *)bare.data, bare.size) : NULL;
+    char *text = bare.size > 0 ? span_copy_text(bare) : NULL;
     if (text && *text && !strcasestr(buffer_text(out), text))
         buffer_printf(out, " (it is %s)", buffer_text(&value));
     if (text && strncmp(text, "~/", 2) == 0)
