@@ -273,11 +273,13 @@ def event_request(name):
     return f"POST /v1/event/{name} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer any\r\n\r\n".encode()
 
 
-def socket_row(port):
-    """Returns the state and the owner that the kernel reports for a client's socket."""
+def socket_row(*ends):
+    """Returns the state and the owner that the kernel reports for the socket with this local and remote address.
+    The local port alone would also match an earlier connection to another address, for its minute in TIME-WAIT."""
+    wanted = [f"{int.from_bytes(socket.inet_aton(host), sys.byteorder):08X}:{port:04X}" for host, port in ends]
     for line in Path("/proc/self/net/tcp").read_text("ascii").splitlines()[1:]:
         fields = line.split()
-        if fields[1].endswith(f":{port:04X}"):
+        if fields[1:3] == wanted:
             return {"04": "FIN-WAIT-1", "05": "FIN-WAIT-2"}.get(fields[3]), int(fields[7])
     return None, None
 
@@ -292,7 +294,7 @@ def send_and_close(agent, user, name, ending):
     """The client has finished before the agent accepts its connection. Returns the owner that the kernel reports."""
     with sockets_of(user):
         client = socket.create_connection((agent.host, agent.rpc_port))
-    port = client.getsockname()[1]
+    ends = client.getsockname(), client.getpeername()
     if ending == "just closed":
         ignore_acknowledgments(client)
     client.sendall(event_request(name))
@@ -302,8 +304,8 @@ def send_and_close(agent, user, name, ending):
     else:
         client.close()
     state = "FIN-WAIT-1" if ending == "just closed" else "FIN-WAIT-2"
-    wait_until(lambda: socket_row(port)[0] == state, "the client has closed")
-    return socket_row(port)[1]
+    wait_until(lambda: socket_row(*ends)[0] == state, "the client has closed")
+    return socket_row(*ends)[1]
 
 
 @contextlib.contextmanager
