@@ -1,7 +1,7 @@
 """Runs examples/http-clients in the real runtimes, under steady requests to three instances of a service.
 
 Every request is a POST, which no client library repeats by itself. Suspicions last an hour, so that only
-`failover_time` can take a dead machine out of DNS. The figures that the tests record are those of docs/performance.md."""
+`failover_time` can take a dead machine out of DNS."""
 
 import concurrent.futures
 import contextlib
