@@ -5,7 +5,8 @@
  * as resident. libcrypto, which is most of the binary, is unused until a key is configured (except
  * for two files that detect CPU features before main). libssl is unused without Kubernetes
  * discovery, and PCRE2 without a filter. By default, the linker would put all three between our
- * code and the C library. */
+ * code and the C library. An agent does not use the stack unwinder or the C library's DNS client
+ * either, which would lie before the arithmetic functions of libgcc. */
 SECTIONS
 {
   .rodata.often : {
@@ -22,6 +23,9 @@ SECTIONS
       EXCLUDE_FILE(*libcrypto.a:*-cpuid.o *libcrypto.a:*-x86_64cpuid.o) .text.*)
     *libssl.a:*(.text .text.*)
     *libpcre2-8.a:*(.text .text.*)
+    *libgcc_eh.a:*(.text .text.*)
+    *libc.a:dns-*.o(.text .text.*)
+    *libc.a:res_*.o(.text .text.*)
   }
 }
 INSERT AFTER .text;

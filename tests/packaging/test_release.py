@@ -68,6 +68,18 @@ def test_rarely_used_code_has_its_own_section():
     assert sections[".rodata"] > sections[".rodata.often"]
 
 
+@pytest.mark.parametrize(("function", "section"), [
+    ("_Unwind_Resume", ".text.seldom"),
+    ("__res_context_send", ".text.seldom"),
+    ("_nss_dns_gethostbyname4_r", ".text.seldom"),
+    ("malloc", ".text"),
+])
+def test_only_unused_parts_of_the_runtime_libraries_are_moved_back(function, section):
+    symbols = subprocess.run(["nm", "--format=sysv", f"{RELEASE}.debug"], capture_output=True, text=True,
+                             check=True).stdout
+    assert set(re.findall(rf"(?m)^{function} *\|.*\|(\S+)$", symbols)) == {section}
+
+
 @pytest.fixture
 def inside(tmp_path):
     """A command prefix that runs a program in an empty root directory and a private network namespace."""
