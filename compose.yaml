@@ -13,7 +13,7 @@ services:
     build:
       context: .
       dockerfile: Dockerfile
-    image: cserf:0.16.0
+    image: cserf:0.17.0
     pull_policy: build
     hostname: seed
     environment:
@@ -22,7 +22,7 @@ services:
     ports: ["127.0.0.1:${WEB_UI_PORT:-7374}:7374"]
 
   member:
-    image: cserf:0.16.0
+    image: cserf:0.17.0
     pull_policy: never
     depends_on: [seed]
     environment:

@@ -7,7 +7,7 @@
 # each job, but together they are a single member.
 services:
   serf:
-    image: cserf:0.16.0
+    image: cserf:0.17.0
     environment:
       # This opens the API to the project's network, so it needs the token. Do not publish the port.
       SERF_AGENT_RPC_ADDR: 0.0.0.0:7373

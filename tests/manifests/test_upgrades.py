@@ -17,7 +17,7 @@ from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b5961f4", "20f2eb7", "a4d1bbc", "884c1b2",
-            "48fa0e0", "c7011ec", "ffb15b1", "de4d365", "c56f87c", "f08cd294")
+            "48fa0e0", "c7011ec", "ffb15b1", "de4d365", "c56f87c", "f08cd294", "58ec1634")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"

@@ -26,7 +26,7 @@ from ._job import Job
 from ._messages import Event, Query, Response
 from ._peers import Peer, Peers, owner
 
-__version__ = "0.16.0"
+__version__ = "0.17.0"
 
 __all__ = [
     "BusyError", "Cache", "Cluster", "CserfError", "Event", "Job", "Peer", "Peers", "Query",

@@ -8,7 +8,7 @@ metadata:
 spec:
   initContainers:
     - name: serf
-      image: cserf:0.16.0
+      image: cserf:0.17.0
       imagePullPolicy: IfNotPresent
       restartPolicy: Always
       # Later sources override earlier ones. The last two are yours to create, and the Secret has the key.

@@ -44,4 +44,4 @@ patches:
         value: 7374
 images:
   - name: cserf
-    newTag: 0.16.0
+    newTag: 0.17.0
