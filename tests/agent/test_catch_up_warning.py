@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 from agents import TIMEOUT_S, wait_until
-from large_tags import limit_to_512_bytes
+from large_tags import fill_tags
 from release_fleet import Fleet, Machine, background, wait_line
 
 ANY_WARNING = "a catch-up would install"
@@ -110,8 +110,8 @@ def test_a_success_that_is_not_complete_warns_about_the_mark_of_a_skipped_instan
 
 
 def test_the_version_of_a_mark_never_displaces_the_mark_itself(fleet):
-    limit_to_512_bytes(fleet.lb)
-    fleet.start("a", tags={"filler": "x" * 350})
+    a, = fleet.start("a", tags={"filler": "x" * 350})
+    fill_tags(a.agent)
     fleet.deploy(COMMIT)
     assert f"{ANY_WARNING} {COMMIT}," in interrupt_verification(fleet, "v1")
     wait_status(fleet.lb, f"{ANY_WARNING} the version of an earlier deploy")

@@ -8,7 +8,7 @@ import pytest
 
 from agents import OURS, REPOSITORY, SERF, TIMEOUT_S, run, wait_until
 from deploy_site import PAUSE, ROLLING, Site
-from large_tags import limit_to_512_bytes
+from large_tags import fill_tags
 from previous import previous_release
 from rpc import RpcClient
 
@@ -305,7 +305,7 @@ def test_only_a_deploy_publishes_its_payload(deployed):
 
 
 def test_the_version_gives_way_to_other_tags(deployed):
-    limit_to_512_bytes(deployed)
+    fill_tags(deployed)
     deployed.cli(*DEPLOY, "a" * 64)
     deployed.cli("tags", "-set=filler=" + "x" * 440)
     done = deployed.run(*DEPLOY, "b" * 64)
@@ -317,7 +317,7 @@ def test_the_version_gives_way_to_other_tags(deployed):
 
 def test_full_tags_are_named_as_the_cause_of_a_missing_version_to_the_byte(site):
     other, full = site.start("ab")
-    limit_to_512_bytes(full)
+    fill_tags(full)
     other.cli(*DEPLOY, "a" * 40)
     full.cli("tags", "-set=filler=" + "x" * 422)
     wait_for_status(other, {"a" * 40: 1, "": 1})

@@ -1,14 +1,12 @@
-"""Machines whose tags exceed 512 bytes, and the peers that keep them from doing so."""
+"""Machines whose tags exceed 512 bytes."""
 
 import hashlib
 import json
-import os
 from pathlib import Path
 from typing import Any
 
-import pytest
-
-from agents import SERF, Agent, wait_until
+from agents import Agent
+from rpc import RpcClient
 
 STAMP = "1798714116000"
 
@@ -35,10 +33,17 @@ def deployed_sites(snapshot: Path, count: int) -> dict[str, Any]:
     return {"snapshot_path": str(snapshot), "services": services_of(count)}
 
 
-def limit_to_512_bytes(agent: Agent) -> Agent:
-    """Adds a member that is not known to accept more, and returns it."""
-    if not os.path.exists(SERF.path):
-        pytest.skip("HashiCorp Serf is not installed")
-    peer: Agent = agent.cluster.agent(SERF, "hashicorp", join=[agent])
-    wait_until(lambda: all(peer.name in each.members() for each in agent.cluster.running()), "all members know it")
-    return peer
+def hold(agent: Agent, key: str, value: str) -> RpcClient:
+    """Holds a tag until the returned client is closed, or the test ends."""
+    client: RpcClient = agent.cluster.cleanup.enter_context(RpcClient(agent))
+    client.call("tags", {"Tags": {key: value}, "Hold": True})
+    return client
+
+
+def fill_tags(agent: Agent) -> list[RpcClient]:
+    """Leaves 512 of the 8,192 bytes for the agent's other tags, and returns the clients that hold the rest.
+
+    Only jobs and services may take that much. These tags name no role, so they show up as neither."""
+    sizes = [512] * 14 + [510]  # the header of a map with so many entries takes the other two bytes
+    overhead = len("job:filler-00") + 4
+    return [hold(agent, f"job:filler-{number:02}", "x" * (size - overhead)) for number, size in enumerate(sizes)]
