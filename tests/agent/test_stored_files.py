@@ -79,3 +79,12 @@ def test_a_release_that_may_have_been_replaced_has_no_version_and_can_be_install
     fleet.wait(healthy="a")
     fleet.deploy("-catch-up", "-no-skip")
     assert machine.releases() == ["v0", "v1"]
+
+
+@releases_with("versions-obsolete.json")
+def test_a_release_that_a_restricted_deploy_has_replaced_is_not_caught_up_to(cluster, release):
+    fleet, replaced = Fleet(cluster), stored_json(release, "versions-obsolete.json")["obsolete:web"]
+    boot_with_versions(fleet, "a", stored_versions(release, "obsolete"))
+    boot_with_versions(fleet, "b", json.dumps({"web": "v1", "stamp:web": replaced, "complete:web": "v1"}))
+    fleet.wait(healthy="ab")
+    assert "have replaced the last complete version, v1" in fleet.deploy("-catch-up", status=1).stdout

@@ -276,6 +276,39 @@ static const char text_c56f87c[] =
     "# event-ran: 2 1810287043 4043113848\n"
     "# event-ran: 2 1810287043 700402498\n";
 
+static const char text_58ec163[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# seed: peer-one 127.66.31.2:7946 127.66.31.2:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3864276059286620147 2091599508 1799443764 1799443764 1\n"
+    "query-clock: 1\n"
+    "clock: 1\n"
+    "# event-due: 1 723303433\n"
+    "# event-sent: 1 723303433 2720514670\n"
+    "# event-ran: 1 723303433 2620638790\n"
+    "# event-done: 1 723303433\n"
+    "event-clock: 1\n"
+    "# event-due: 2 1810287043\n"
+    "# event-sent: 2 1810287043 3870181167\n"
+    "# event-ran: 2 1810287043 2620638790\n"
+    "# event-ran: 2 1810287043 4261170317\n"
+    "# event-ran: 2 1810287043 700402498\n";
+
+/* The same release after a coalescible event, whose line ends with a stamp. */
+static const char stamped_58ec163[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3864306106531366285 2091599508 1799457756 1799457756 1\n"
+    "# seed: peer-one 127.66.31.2:7946 127.66.31.2:7946\n"
+    "# event-due: 1 3549553257\n"
+    "# event-sent: 1 3549553257 2511609861 1799457757 1799457756119698\n"
+    "clock: 1\n"
+    "# event-ran: 1 3549553257 2620638790\n"
+    "# event-done: 1 3549553257 6341337109901181075\n"
+    "event-clock: 1\n";
+
 static const struct released_snapshot releases[] = {
     {text_d6be942, 3, 1, 1, 1, 0},
     {text_a73f681, 3, 1, 2, 1, 0},
@@ -292,6 +325,8 @@ static const struct released_snapshot releases[] = {
     {text_ffb15b1, 2, 0, 1, 1, UINT64_C(3863109874317668153)},
     {text_de4d365, 2, 0, 1, 1, UINT64_C(3863293686694487547)},
     {text_c56f87c, 2, 0, 1, 1, UINT64_C(3863488978239361093)},
+    {text_58ec163, 2, 0, 1, 1, UINT64_C(3864276059286620147)},
+    {stamped_58ec163, 2, 0, 1, 0, UINT64_C(3864306106531366285)},
 };
 
 static void assert_holds(struct network *network, const struct buffer *file,
@@ -341,7 +376,7 @@ static void deploy(struct network *network, struct host *host, const char *versi
     network_run(network, SECONDS(3));
 }
 
-/* No release has recorded stamps, and the peer's clock is an hour ahead. */
+/* Most of the snapshots have no stamps, and the peer's clock is an hour ahead. */
 TEST(member_with_the_snapshot_of_each_release_runs_and_sends_new_deploys)
 {
     struct serf_config config = network_config();
