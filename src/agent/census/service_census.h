@@ -6,7 +6,7 @@
  * running any more: a rollout leaves many of them behind, but they are also the only evidence of a
  * service that has been shut down completely. Those that left before an instance went into
  * maintenance were a scale-down, and never count. Nor does such an earlier failure, or that of a
- * replaced member (replaced_members.h), make an outage of a service that has no running instance.
+ * covered member (covered_members.h), make an outage of a service that has no running instance.
  *
  * The drain at shutdown does not excuse the last instance of a proxy, because nothing else would
  * report that its site is down. A proxy that shut down while another was healthy was a scale-down.
@@ -60,7 +60,7 @@ struct service_instance {
     uint64_t mark;       /* the stamp of the complete deploy whose mark it has, or 0 */
     bool outdated;       /* its member is alive, and says that it has missed a deploy */
     bool is_closing;     /* see struct service */
-    bool is_replaced;    /* see replaced_members.h */
+    bool is_covered;    /* see covered_members.h */
     bool is_undated;     /* it was already in maintenance when this agent learned of it */
     enum instance_state state;
     struct span mark_version;    /* see struct stamp_tag */

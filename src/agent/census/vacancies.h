@@ -13,7 +13,7 @@
 #include "member_history.h"
 
 /* Notes the group's size for each failure that this agent has seen, and marks the vacancies that have
- * been filled (serf_set_vacancy). Call it after replaced_members.h has had its turn. If memory runs
+ * been filled (serf_set_vacancy). Call it after covered_members.h has had its turn. If memory runs
  * out, it changes nothing. */
 void vacancies_update(struct serf *serf, const struct member_history *history);
 

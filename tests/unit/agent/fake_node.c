@@ -598,7 +598,7 @@ enum key_conflict serf_key_conflict(const struct serf *serf, uint64_t *since)
     return KEY_CONFLICT_NONE;
 }
 
-void serf_mark_replaced(struct serf *serf, struct span name)
+void serf_mark_covered(struct serf *serf, struct span name)
 {
     (void)serf, (void)name;
 }

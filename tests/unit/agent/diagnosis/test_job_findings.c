@@ -138,7 +138,7 @@ TEST_F(maintenance_of_the_last_candidate_after_a_scale_down_is_not_reported, NUL
     expect_after(30, "!Job x has no runner: all candidates have failed or left");
 }
 
-TEST_F(a_failure_is_no_evidence_once_it_is_replaced_or_older_than_the_last_drain, NULL, tear_down)
+TEST_F(a_failure_is_no_evidence_once_it_is_covered_or_older_than_the_last_drain, NULL, tear_down)
 {
     set('a', STATUS_FAILED, "running:5");
     members[0].age = 60 * NANOSECONDS_PER_S;
@@ -148,7 +148,7 @@ TEST_F(a_failure_is_no_evidence_once_it_is_replaced_or_older_than_the_last_drain
     members[1].age = 120 * NANOSECONDS_PER_S;
     expect_after(0, "");
     expect_after(30, "!Job x has no runner: all candidates have failed or left");
-    members[0].is_replaced = true;
+    members[0].is_covered = true;
     expect_after(0, "");
 }
 

@@ -197,7 +197,7 @@ TEST_F(maintenance_after_a_failure_is_not_an_outage, set_up, tear_down)
     assert_int_equal(census.service_count, 0);
 }
 
-TEST_F(a_failure_after_maintenance_is_an_outage_unless_the_member_is_replaced, set_up, tear_down)
+TEST_F(a_failure_after_maintenance_is_an_outage_unless_the_member_is_covered, set_up, tear_down)
 {
     set('b', STATUS_LEFT, "svc:db=1:maint");
     expect_after(1, "");
@@ -207,7 +207,7 @@ TEST_F(a_failure_after_maintenance_is_an_outage_unless_the_member_is_replaced, s
     expect_report("'level':'warning'");
     expect_after(30, "!Service db has no healthy instance: c failed");
     expect_report("'level':'urgent'");
-    members[2].is_replaced = true;
+    members[2].is_covered = true;
     expect_after(1, "");
 }
 

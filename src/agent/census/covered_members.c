@@ -1,5 +1,5 @@
-/* Looks up each service and job of a failed member (see replaced_members.h). */
-#include "replaced_members.h"
+/* Looks up each service and job of a failed member (see covered_members.h). */
+#include "covered_members.h"
 
 #include "service_tags.h"
 
@@ -19,12 +19,12 @@ static bool has_runner(const struct job_census *census, struct span name)
     return true;
 }
 
-bool member_is_newly_replaced(const struct member_view *member,
+bool member_is_newly_covered(const struct member_view *member,
                               const struct service_census *services, const struct job_census *jobs)
 {
     struct tag_reader tags;
     struct service service;
-    if (member->status != STATUS_FAILED || member->is_replaced ||
+    if (member->status != STATUS_FAILED || member->is_covered ||
         !tag_reader_open(&tags, member->meta))
         return false;
     for (struct span key, value, job; tag_reader_next(&tags, &key, &value);) {
