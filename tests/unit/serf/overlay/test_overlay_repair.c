@@ -32,7 +32,9 @@ static void assert_resent_to_predecessors(const struct serf_node *node, const ch
 
 TEST(message_is_resent_to_each_predecessor_whose_copy_is_missing)
 {
-    struct serf_node *node = overlay_node(NULL, LAST);
+    struct serf_config config = serf_node_config();
+    config.disabled_mechanisms = SERF_MECHANISM_UNCONFIRMED_EVENTS;
+    struct serf_node *node = overlay_node(&config, LAST);
     for (int copies = 1; copies <= 4; copies++) {
         node->sent_count = 0;
         for (int i = 0; i < copies; i++)
@@ -70,10 +72,7 @@ TEST(predecessor_that_sent_its_copy_gets_no_retransmission)
 
 TEST(event_with_few_copies_or_no_later_event_is_resent_four_more_times)
 {
-    struct serf_config config = serf_node_config();
-    /* No member becomes suspect, and messages stay buffered. */
-    config.swim.probe_interval = SECONDS(1000);
-    struct serf_node *node = overlay_node(&config, LAST);
+    struct serf_node *node = overlay_node(NULL, LAST);
     serf_node_receive_event(node, "rare", "", 5);
     serf_node_receive_event(node, "common", "", 6);
     serf_node_receive_event(node, "common", "", 6);
@@ -144,6 +143,7 @@ TEST(retransmission_timeout_grows_with_the_send_queue)
     static const char payload[401] = {[0 ... 399] = 'x'};
     struct serf_config config = serf_node_config();
     config.event_bandwidth = 20000;
+    config.disabled_mechanisms = SERF_MECHANISM_UNCONFIRMED_EVENTS;
     struct serf_node *node = overlay_node(&config, LAST);
     for (uint64_t i = 0; i < 30; i++)
         serf_node_receive_event(node, i > 0 ? "e" : "first", payload, 5 + i);
