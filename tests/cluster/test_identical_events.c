@@ -11,7 +11,7 @@ static void assert_all_ran(struct network *network, uint32_t times)
     }
 }
 
-/* Delivers the event as HashiCorp Serf and earlier releases pass it on, without its nonce. */
+/* Delivers the event as HashiCorp Serf passes it on, without its nonce. */
 static void hear_without_nonce(struct network *network, struct host *host)
 {
     const struct user_event_message event = {

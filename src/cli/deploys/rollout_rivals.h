@@ -10,8 +10,8 @@
  * it waits for a higher rank, it also *gives way*: it stops polling its untouched instances, which
  * releases them, until that rival has begun its last turn.
  *
- * A rival of 0.15.0 is waited for, but does not wait itself. An instance on a HashiCorp Serf agent is
- * never held. Catch-ups have a stricter rule of their own (rollout_catch_up.h). */
+ * An instance on a HashiCorp Serf agent is never held. Catch-ups have a stricter rule of their own
+ * (rollout_catch_up.h). */
 #ifndef CLI_ROLLOUT_RIVALS_H
 #define CLI_ROLLOUT_RIVALS_H
 

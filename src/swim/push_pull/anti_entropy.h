@@ -12,9 +12,9 @@
  * The churn counts recent arrivals. It is halved by each of these push/pulls, and decays with
  * time.
  *
- * A periodic push/pull is brief (brief_push_pull.h) unless the list is small or the peer too old. No
- * hash is proof, so the lists are still exchanged as often as a fixed number of bytes per second
- * allows. */
+ * A periodic push/pull is brief (brief_push_pull.h) unless the list is small or the peer is a
+ * HashiCorp Serf agent. No hash is proof, so the lists are still exchanged as often as a fixed
+ * number of bytes per second allows. */
 #ifndef SWIM_ANTI_ENTROPY_H
 #define SWIM_ANTI_ENTROPY_H
 
