@@ -2,7 +2,8 @@
 
 import contextlib
 import ctypes
-from collections.abc import Iterator
+import os
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from agents import OURS, Program
@@ -27,6 +28,21 @@ def sockets_of(user: int) -> Iterator[None]:
         yield
     finally:
         _libc.setfsuid(0)
+
+
+@contextlib.contextmanager
+def acting_as(user: int, groups: Sequence[int] = ()) -> Iterator[None]:
+    """The same for a Unix socket, whose peer sees the effective IDs. It changes them for all threads."""
+    own_groups = os.getgroups()
+    os.setgroups(groups)
+    os.setegid(user)
+    os.seteuid(user)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+        os.setegid(0)
+        os.setgroups(own_groups)
 
 
 def entrypoint(directory: Path) -> Program:
