@@ -54,6 +54,7 @@ enum finding_kind {
     FINDING_SOCKET_MISSING,
     FINDING_PROXY_UNSAVED,
     FINDING_PROXY_STALE,
+    FINDING_CRON_FAILED,
     FINDING_KINDS
 };
 
@@ -68,8 +69,8 @@ enum finding_property {
     FINDING_IS_RECURRING = 1 << 3,
     /* Both ends of a network path report each other, which `serf status -all` shows once. */
     FINDING_IS_MUTUAL = 1 << 4,
-    /* Every member derives it from the tags, so a full status response may leave it to the others
-     * even if it is about the responder. */
+    /* Every member derives it from the tags or the cron records, so a full status response may leave
+     * it to the others even if it is about the responder. */
     FINDING_IS_FROM_TAGS = 1 << 5,
     /* A lack of file descriptors causes it, and the fix is then that of "descriptor-limit". */
     FINDING_NEEDS_DESCRIPTORS = 1 << 6,

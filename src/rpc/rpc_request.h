@@ -53,6 +53,7 @@ struct rpc_request {
         struct rpc_report report;
         struct rpc_maintenance maintenance;
         struct rpc_lease lease;
+        struct rpc_cron cron;
     };
 };
 

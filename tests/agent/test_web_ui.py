@@ -230,7 +230,7 @@ def test_a_members_jobs_are_shown_in_words(start):
     _, _, page = start()
     values = ["standby:5", "running:5", "running:5:failing", "running:5:waiting", "drained:5", "stopped", "stopped:waiting",
               "stopped early"]
-    bookkeeping = {"serf:cron:backup": "499768", "serf:watch:#386866ab": "on"}
+    bookkeeping = {"serf:watch:#386866ab": "on"}
     page.show([member("a", **bookkeeping, **{f"job:{number}": value for number, value in enumerate(values)})])
     page.wait_texts("#rows td:last-child > span", [
         "job 0 on standby", "job 1 running", "job 2 failing", "job 3 waiting", "job 4 in maintenance", "job 5 stopped",

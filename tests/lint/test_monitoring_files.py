@@ -14,7 +14,7 @@ NEVER_ALERTED = {"maintenance", "versions-mixed"}
 REPORTED_INDIRECTLY = {
     "SerfClusterSplit": {"cut-off"}, "SerfMembersFailed": {"failed", "failed-together"}, "SerfQueueDeep": {"queue-long"},
     "SerfStrangers": {"label-differs"}, "SerfPlaintextAccepted": {"plaintext-accepted"}, "SerfFileUnsaved": {"file-unsaved"},
-    "SerfServiceDown": {"service-down"}, "SerfJobFailing": {"job-failing"},
+    "SerfServiceDown": {"service-down"}, "SerfJobFailing": {"job-failing"}, "SerfCronJobFailed": {"cron-failed"},
     "SerfViewsDiffer": set(), "SerfMemberSlow": set(), "SerfAgentsDown": set(), "SerfCheckFlapping": set(),
     "SerfInstanceOutdated": set(),
 }

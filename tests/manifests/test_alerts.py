@@ -133,6 +133,12 @@ def test_a_job_that_keeps_failing_raises_an_alert(tmp_path):
     check_alerts(tmp_path, inputs, ['alertname="SerfJobFailing", name="backup"'])
 
 
+def test_a_cron_job_whose_last_run_failed_raises_an_alert(tmp_path):
+    inputs = [series("serf_cron_job_failed", value, "serf-0", FAMILIES[0], name=name)
+              for name, value in (("backup", "0x19 1x10"), ("retried", "0x9 1 0x20"), ("report", 0))]
+    check_alerts(tmp_path, inputs, ['alertname="SerfCronJobFailed", name="backup"'])
+
+
 @pytest.mark.parametrize("rules", [RULES, PLAIN_RULES], ids=["Kubernetes", "machines"])
 def test_gaps_are_bridged_if_scrapes_fall_between_evaluations(tmp_path, rules):
     """As in a real server, a window of N minutes then holds only N samples, with any version of promtool."""

@@ -9,7 +9,7 @@ import protocol
 from waits import TIMEOUT_S
 
 # Commands whose answer has a body.
-ANSWERED = {"join", "members", "members-filtered", "stats", "get-coordinate", "install-key",
+ANSWERED = {"cron", "join", "members", "members-filtered", "stats", "get-coordinate", "install-key",
             "use-key", "remove-key", "list-keys", "report"}
 
 

@@ -3,6 +3,7 @@
 
 #include "address_findings.h"
 #include "clock_findings.h"
+#include "cron_findings.h"
 #include "failure_findings.h"
 #include "job_findings.h"
 #include "local_findings.h"
@@ -43,6 +44,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_service_problems(input, findings);
     find_job_problems(input, findings);
     find_local_problems(input, findings);
+    find_cron_failures(input, findings);
     blame_wrong_address(input, findings);
     blame_descriptor_limit(findings);
 }

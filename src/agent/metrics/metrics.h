@@ -80,6 +80,8 @@ struct metric_sources {
     struct unsaved_files unsaved;        /* Prometheus only */
     const struct service_census *census; /* NULL to omit the services of the cluster */
     const struct job_census *jobs;       /* NULL to omit its jobs */
+    const struct cron_table *cron_jobs;  /* NULL to omit them */
+    const struct serf *members;          /* needed with `cron_jobs` */
     const uint32_t *finding_counts;      /* by enum finding_kind; NULL to omit them */
 };
 

@@ -21,19 +21,25 @@ static const char *text_of(const json_t *finding, const char *key)
     return text ? text : "";
 }
 
-/* Writes the time of a finding in local time, as in " at 03:12:44", with the date if it is not
- * today. An ongoing condition gets " (since 03:12:44)": without the parentheses, the time would seem
- * to belong to the last clause, which is often a reason or a check's output. */
-static void write_time(const json_t *finding, struct styled_text *text)
+bool status_moment(const char *utc, char moment[MOMENT_SIZE])
 {
     struct tm then = {}, today;
+    time_t now = time(NULL), parsed = utc_time_parse(text_or_empty(utc));
+    if (parsed == 0 || !localtime_r(&parsed, &then) || !localtime_r(&now, &today))
+        return false;
+    strftime(moment, MOMENT_SIZE, then.tm_yday == today.tm_yday ? "%T" : "%T on %F", &then);
+    return true;
+}
+
+/* Writes the time of a finding, as in " at 03:12:44". An ongoing condition gets " (since 03:12:44)":
+ * without the parentheses, the time would seem to belong to the last clause, which is often a reason
+ * or a check's output. */
+static void write_time(const json_t *finding, struct styled_text *text)
+{
     unsigned properties = finding_kind_named(text_of(finding, "kind"))->properties;
-    time_t now = time(NULL);
-    char moment[48];
-    time_t since = utc_time_parse(text_of(finding, "since"));
-    if (since == 0 || !localtime_r(&since, &then) || !localtime_r(&now, &today))
+    char moment[MOMENT_SIZE];
+    if (!status_moment(text_of(finding, "since"), moment))
         return;
-    strftime(moment, sizeof moment, then.tm_yday == today.tm_yday ? "%T" : "%T on %F", &then);
     if (properties & FINDING_IS_RECURRING)
         styled_printf(text, STYLE_PLAIN, ", last at %s", moment);
     else if (!(properties & FINDING_IS_INCIDENT))

@@ -163,6 +163,8 @@ void status_write_json(const struct status_report *report, const struct status_c
     json_field_text(&json, "level", status_level_name(report->level));
     json_key(&json, "summary");
     json_write_tree(&json, report->summary, JSON_KEYS_AS_PARSED);
+    json_key(&json, "cron_jobs");
+    json_write_tree(&json, report->cron_jobs, JSON_KEYS_AS_PARSED);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

@@ -32,9 +32,9 @@ struct status_report {
     enum status_level level;
     json_t
         *summary; /* owned string: the headline if there is no finding; NULL with HashiCorp Serf */
-    json_t *findings; /* owned array, most urgent first; NULL if the agent reports none */
-    json_t *services; /* owned array, the worst first; NULL with HashiCorp Serf */
-    json_t *jobs;     /* the same */
+    json_t *findings;         /* owned array, most urgent first; NULL if the agent reports none */
+    json_t *services;         /* owned array, the worst first; NULL with HashiCorp Serf */
+    json_t *jobs, *cron_jobs; /* the same */
     /* Owned arrays of advisories (status_advisories.h). Each is NULL if there are none. */
     json_t *verdicts; /* the agent's array "unreachable" */
     json_t *misplaced_listeners, *awaiting_restart, *expiring_certificates;

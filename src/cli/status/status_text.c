@@ -237,6 +237,19 @@ static void write_job(const json_t *job, struct styled_text *text)
     styled_end_line(text);
 }
 
+static void write_cron_job(const json_t *job, struct styled_text *text)
+{
+    char moment[MOMENT_SIZE];
+    styled_column(text, 2);
+    styled_put(text, STYLE_PLAIN, span_text(json_string_value(json_object_get(job, "name"))));
+    styled_column(text, ADDRESS_COLUMN);
+    if (status_moment(json_string_value(json_object_get(job, "time")), moment))
+        styled_printf(text, STYLE_PLAIN, "%s: ", moment);
+    styled_put(text, status_level_style(status_level_of(job, LEVEL_UNKNOWN)),
+               span_text(json_string_value(json_object_get(job, "summary"))));
+    styled_end_line(text);
+}
+
 static void write_job_warning(const json_t *warning, struct styled_text *text)
 {
     styled_column(text, 2);
@@ -283,6 +296,7 @@ void status_write_problems(const struct status_report *report, const struct stat
     status_write_services(report->services, context->verbose, text);
     write_section("Misplaced listeners", report->misplaced_listeners, write_listener, text);
     write_section("Jobs", report->jobs, write_job, text);
+    write_section("Cron jobs", report->cron_jobs, write_cron_job, text);
     write_section("Job warnings", report->job_warnings, write_job_warning, text);
     write_list(report, context->now, "Failed members", status_has_failed, text);
     write_list(report, context->now, "Unreachable members", status_is_unreachable, text);

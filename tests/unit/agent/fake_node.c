@@ -608,6 +608,11 @@ void serf_set_vacancy(struct serf *serf, struct span name, uint32_t vacancy)
     (void)serf, (void)name, (void)vacancy;
 }
 
+uint32_t serf_send_note(struct serf *, uint64_t, struct span, struct span)
+{
+    return 0;
+}
+
 /* There is no other member to ask. */
 uint32_t serf_query(struct serf *serf, uint64_t now, const struct serf_query_parameters *parameters,
                     struct buffer *error)

@@ -1,4 +1,5 @@
-// The cards of the services and the jobs, and the facts about the agent itself.
+// The cards of the services, the jobs and the cron jobs, and the facts about the agent itself.
+import {atMoment} from "./clock.js";
 import {cluster} from "./cluster.js";
 import {$, brief, data, make, mark, pairs, setText, update} from "./dom.js";
 import {reasonLines} from "./reasons.js";
@@ -29,6 +30,13 @@ function serviceCard(service) {
               make("span", "quiet", instances ? detail : ""), ...detail ? reasonLines(name) : [], ...versionLines(service));
 }
 
+/** A click opens the details of its owner, which has the output.
+ * @param {CronJob} job */
+function cronCard({name, level, owner, time, summary}) {
+  return data(make("button", "card", mark(MARKS[level], make("b", "name", exact(name))), make("span", "", summary),
+                   make("span", "quiet", `Called ${atMoment(Date.parse(time))}`)), {card: MARKS[level], member: owner});
+}
+
 /** @type {<Item>(kind: string, items: Item[], makeCard: (item: Item) => HTMLElement) => void} */
 function drawSection(kind, items, makeCard) {
   const isLong = items.length > CARDS, isCut = isLong && !expanded.has(kind);
@@ -39,10 +47,11 @@ function drawSection(kind, items, makeCard) {
 }
 
 /** @param {StatusReport} report */
-export function drawCards({services, jobs}) {
+export function drawCards({services, jobs, cron_jobs: cronJobs = []}) {
   drawSection("service", services, serviceCard);
   drawSection("job", jobs, ({name, level, summary, detail}) =>
     card("job", name, MARKS[level], make("span", "", summary), make("span", "quiet", detail)));
+  drawSection("cron", cronJobs, cronCard);
 }
 
 /** @param {StatusReport} report */

@@ -60,7 +60,7 @@ export function readMember(listed) {
     state: status === "alive" && worst ? worst : status,
     services,
     jobs: tags.filter(isJob).map(([key, value]) => duty(key.replace(":", " "), jobState(value))),
-    plainTags: tags.filter(tag => !isJob(tag) && !/^serf:(stamp|cron|watch):/.test(tag[0])
+    plainTags: tags.filter(tag => !isJob(tag) && !/^serf:(stamp|watch):/.test(tag[0])
       && !(tag[0].startsWith("svc:") && Object.hasOwn(declared, tag[0].slice("svc:".length)))),
   };
 }

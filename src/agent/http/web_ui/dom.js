@@ -42,7 +42,7 @@ export const pairs = list => list.map(([name, ...value]) => make("div", "", make
 
 /** Identifies a button by what it does, which stays the same when its text or its state changes.
  * @param {HTMLElement} button */
-const actionOf = ({dataset}) => JSON.stringify([dataset.filter, dataset.status, dataset.expand]);
+const actionOf = ({dataset}) => JSON.stringify([dataset.filter, dataset.status, dataset.expand, dataset.member]);
 
 /** Replaces the children only if they differ, which preserves selected text, and keeps the focus.
  * @type {(box: Element, children: Content[]) => void} */

@@ -14,10 +14,13 @@ interface Service {
   catch_up_warning?: string; deploys?: {version: string; member: string}[];
 }
 
+interface CronJob { name: string; level: Level; owner: string; time: string; summary: string }
+
 interface StatusReport {
   name: string; time: string; since: string; revision: number; members_revision: number;
   level: Level; summary: string; findings: Finding[]; services: Service[];
   jobs: {name: string; level: Level; summary: string; detail: string}[];
+  cron_jobs?: CronJob[];
   expiring_certificates?: {file: string; expires: string}[];
 }
 

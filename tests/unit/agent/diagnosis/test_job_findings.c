@@ -20,6 +20,11 @@ bool serf_next_member(const struct serf *serf, uint32_t *position, struct member
     return true;
 }
 
+bool serf_find_member(const struct serf *, struct span, struct member_view *)
+{
+    return false;
+}
+
 int64_t unix_time_of(uint64_t time)
 {
     return (int64_t)(time / NANOSECONDS_PER_S);
@@ -50,7 +55,7 @@ static void expect_after(uint32_t seconds, const char *expected)
     SCOPED(findings_fini) struct findings findings = {};
     BUFFER(text, 4096);
     now += seconds * NANOSECONDS_PER_S;
-    assert_true(job_census_take(&census, NULL, expectations, now));
+    assert_true(job_census_take(&census, NULL, expectations, NULL, now));
     find_job_problems(&(struct diagnose_input){.jobs = &census}, &findings);
     for (size_t i = 0; i < findings.count; i++)
         buffer_printf(&text, "%s%s", findings.items[i].urgent ? "!" : "", findings.items[i].what);

@@ -72,7 +72,6 @@ TEST(people_read_who_took_over_a_job_and_not_its_tag)
     assert_update("job:backup=running:5", "", "gave up backup");
     assert_update("", "job:backup=standby:5", "");
     assert_update("job:backup=running:5", "job:backup=running:5:failing", "");
-    assert_update("serf:cron:backup=499999", "serf:cron:backup=500000", "");
     assert_update("", "serf:watch:backup=on", "");
     assert_update("job:title=cook", "job:title=chef", NULL);
     assert_update("v=1", "job:backup=running:5 v=2",

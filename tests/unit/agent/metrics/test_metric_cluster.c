@@ -32,6 +32,11 @@ bool serf_next_member(const struct serf *serf, uint32_t *position, struct member
     return true;
 }
 
+bool serf_find_member(const struct serf *, struct span, struct member_view *)
+{
+    return false;
+}
+
 void serf_local_member(const struct serf *serf, struct member_view *member)
 {
     (void)serf;
