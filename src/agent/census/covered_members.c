@@ -20,7 +20,7 @@ static bool has_runner(const struct job_census *census, struct span name)
 }
 
 bool member_is_newly_covered(const struct member_view *member,
-                              const struct service_census *services, const struct job_census *jobs)
+                             const struct service_census *services, const struct job_census *jobs)
 {
     struct tag_reader tags;
     struct service service;

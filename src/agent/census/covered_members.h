@@ -13,6 +13,6 @@
 
 /* Returns whether the member has failed, has no mark yet, and is covered in these censuses. */
 bool member_is_newly_covered(const struct member_view *member,
-                              const struct service_census *services, const struct job_census *jobs);
+                             const struct service_census *services, const struct job_census *jobs);
 
 #endif

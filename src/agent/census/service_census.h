@@ -60,7 +60,7 @@ struct service_instance {
     uint64_t mark;       /* the stamp of the complete deploy whose mark it has, or 0 */
     bool outdated;       /* its member is alive, and says that it has missed a deploy */
     bool is_closing;     /* see struct service */
-    bool is_covered;    /* see covered_members.h */
+    bool is_covered;     /* see covered_members.h */
     bool is_undated;     /* it was already in maintenance when this agent learned of it */
     enum instance_state state;
     struct span mark_version;    /* see struct stamp_tag */
