@@ -2,7 +2,7 @@
 #ifndef OS_CONTAINER_H
 #define OS_CONTAINER_H
 
-/* Returns whether this process runs in a container or a pod that has a network namespace of its own.
+/* Returns whether this process runs in a container or a pod that has a network of its own.
  * Kubernetes pods are recognized; for other containers, the caller passes `is_container`. A
  * namespace alone is no proof, because a whole machine can run in one, as with LXC.
  *

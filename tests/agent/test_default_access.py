@@ -67,6 +67,15 @@ def test_a_pod_that_runs_the_agent_without_the_entrypoint(machine, tmp_path, on_
     assert machine.access() == Access(False, rights, "nothing")
 
 
+@pytest.mark.parametrize("on_host_network, expected", [(False, Access(False, "controls", "metrics")),
+                                                       (True, Access(False, "reads", "nothing"))])
+def test_in_the_initial_namespace_a_pod_has_the_network_that_the_kubelet_states(machine, tmp_path, on_host_network, expected):
+    """A pod that is a virtual machine, as with Kata Containers, is in that namespace too."""
+    launcher = [*host_network(tmp_path), *kubelet_hosts(tmp_path, on_host_network)]
+    assert machine.start(entrypoint(tmp_path), launcher=launcher, **IMAGE, **IN_A_POD, **WITH_KEY)
+    assert machine.access() == expected
+
+
 # --- beyond the defaults ---
 
 
