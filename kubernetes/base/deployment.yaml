@@ -88,10 +88,11 @@ spec:
             - name: SERF_DISCOVERY_ADDRESS
               value: $(SERF_MEMBERS_SERVICE)|$(SERF_JOIN_SERVICE)
             # A mounted Secret is read-only, but `serf keys` changes the keyring, so the agent works on a copy in memory.
+            # /dev/shm outlasts a restart of the container, and unlike an emptyDir does not hold up `kubectl drain`.
             - name: SERF_AGENT_KEYRING_SOURCE
               value: /secret/keyring.json
             - name: SERF_AGENT_KEYRING_FILE
-              value: /keyring/keyring.json
+              value: /dev/shm/keyring.json
             # For the command that the agent prints if it has no key.
             - name: SERF_KEY_SECRET
               value: serf-keyring
@@ -132,8 +133,6 @@ spec:
             - name: serf-keyring
               mountPath: /secret
               readOnly: true
-            - name: serf-keyring-copy
-              mountPath: /keyring
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -154,7 +153,3 @@ spec:
             secretName: serf-keyring
             optional: true
             defaultMode: 0440
-        - name: serf-keyring-copy
-          emptyDir:
-            medium: Memory
-            sizeLimit: 1Mi

@@ -224,7 +224,7 @@ def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, t
     check_invalidations(namespace, blog_pods, ["article"])
 
     namespace.must("delete", "-k", blog_directory)
-    namespace.must("delete", "secret", "blog-serf-sidecar-secrets")
+    namespace.must("delete", "secret", "blog-serf-sidecar-key")
     namespace.must("rollout", "restart", "deployment/shop")
     new_pods = wait_own_cluster(namespace, "shop")
     assert not new_pods.keys() & shop_pods.keys()

@@ -1,4 +1,4 @@
-"""Both charts and both kustomizations are upgraded from the last release, with and without a key, and rolled back on a real
+"""Both charts and both kustomizations are upgraded from the last release, rotate their key, and are rolled back on a real
 Kubernetes, without a split or a lost event. A new installation has a key, and keeps it if it goes back to the last release.
 
 An extra pod of the first version, the observer, stays in the cluster throughout and sends numbered events.
@@ -17,10 +17,12 @@ import pytest
 from agents import wait_until
 from chart import CHART
 from containers import require_image, version
+from key_life import new_key
 from manifests import DIRECTORY, containers_of, must, pod_of, unpack
 from real import cluster
 from real.namespace import Namespace
 from sidecar import running_chart, shop_deployment, write_application
+from sidecar_routes import SHORT_WAITS, SHORT_WAITS_PATCH
 from testrunner.released import accepted
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
@@ -32,6 +34,10 @@ APPLICATION = {"name": "shop", "image": RELEASED_IMAGE, "command": ["/bin/sh", "
 SETTINGS = {"event_handlers": ['user=case $SERF_USER_EVENT in ping-*) '
                                'serf event -coalesce=false "$SERF_AGENT_ADVERTISE-got-$SERF_USER_EVENT" ;; esac']}
 VARIABLE = "SERF_AGENT_ENCRYPT_KEY"
+ROTATION_JOB = "rotate-now"
+BASE_WAITS_PATCH = {"target": {"kind": "CronJob"}, "patch": json.dumps([
+    {"op": "add", "path": "/spec/jobTemplate/spec/template/spec/containers/0/command/-", "value": f"-{name}={value}"}
+    for name, value in SHORT_WAITS.items()])}
 SENDER = "until [ -e /dev/shm/stop ]; do serf event -coalesce=false ping-$((++n)); sleep 0.5; done; touch /dev/shm/stopped"
 
 
@@ -61,13 +67,13 @@ def observe(namespace):
     """Returns how many events were sent, and for each member's address the first that it must answer and those it has."""
     sent, due, answered = 0, {}, collections.defaultdict(list)
     for line in namespace.must("logs", "observer", "--container=serf").splitlines():
-        if match := re.search(r"EventMemberJoin: \S+ (\S+)", line):
+        if match := re.search(rf"EventMemberJoin: (?!{ROTATION_JOB})\S+ (\S+)", line):
             due.setdefault(match[1], sent + 1)
         elif match := re.search(r"Received event: user-event: ping-(\d+)$", line):
             sent = int(match[1])
         elif match := re.search(r"Received event: user-event: (\S+)-got-ping-(\d+)$", line):
             answered[match[1]].append(int(match[2]))
-    return Observed(sent, due, answered)
+    return Observed(sent, due, {address: answered[address] for address in due})
 
 
 def check_that_no_event_was_lost(namespace, replicas):
@@ -89,8 +95,20 @@ def check_that_no_event_was_lost(namespace, replicas):
     return seen.sent, sum(answers.values())
 
 
+def rotate_key(namespace):
+    def keys():
+        return re.findall(r"\S{43}=", namespace.serf("observer", "keys", "-list"))
+    old, = keys()
+    namespace.must("create", "job", ROTATION_JOB, f"--from={namespace.must('get', 'cronjob', '--output=name').strip()}")
+    namespace.must("wait", "--for=condition=complete", f"job/{ROTATION_JOB}", "--timeout=150s")
+    assert "failed" not in namespace.get("job", ROTATION_JOB)["status"]
+    new, = keys()
+    assert new != old
+
+
 def check_upgrade_and_rollback(namespace, workload, encrypted, upgrade, roll_back, images=(IMAGE, RELEASED_IMAGE)):
-    """Returns the number of events and of answers. `images` are those of the agents after each of the two steps."""
+    """Returns the number of events and of answers. `images` are those of the agents after each of the two steps. A key is
+    rotated after the step that leads to this release."""
     namespace.wait_rolled_out(workload)
     add_observer(namespace, workload)
     replicas = len(namespace.wait_one_cluster()) - 1
@@ -104,6 +122,8 @@ def check_upgrade_and_rollback(namespace, workload, encrypted, upgrade, roll_bac
         assert [each["image"] for _, each in containers_of(pods) if each["name"] == "serf"] == [image] * replicas
         assert all(f"Encrypted: {json.dumps(encrypted)}" in namespace.must("logs", pod, "--container=serf")
                    for pod in namespace.pods())
+        if encrypted and image == IMAGE:
+            rotate_key(namespace)
         sent = observe(namespace).sent
         wait_until(lambda sent=sent: observe(namespace).sent > sent + 1, "the newest pod has been sent an event")
     in_observer(namespace, "touch /dev/shm/stop; until [ -e /dev/shm/stopped ]; do sleep 0.1; done")
@@ -112,7 +132,8 @@ def check_upgrade_and_rollback(namespace, workload, encrypted, upgrade, roll_bac
 
 
 class Scenario:
-    """`key` is "plaintext" or "key" for a cluster of the last release, and "new" for one that starts on this release."""
+    """`key` is "plaintext", "own" or "generated" for a cluster of the last release, and "new" for one that starts on this
+    release."""
 
     def __init__(self, kubernetes, released, directory, name):
         self.subject, self.tool, self.key = name.split("-")
@@ -136,18 +157,20 @@ class Scenario:
         return (running_chart(self.directory / "old", APPLICATION, self.released / "helm/cserf-sidecar"),
                 running_chart(self.directory / "new", APPLICATION))
 
-    def values(self, secret=None, **settings):
-        settings = {"settings": {**SETTINGS, **settings}}
+    def values(self, secret=None, rotates=False, **settings):
+        encryption = {"rotation": {"enabled": True, **SHORT_WAITS}} if rotates and self.key != "plaintext" else {}
+        values = {"settings": {**SETTINGS, **settings}, "encryption": encryption}
         if self.is_sidecar:
             variables = [{"name": VARIABLE, "valueFrom": {"secretKeyRef": {"name": secret, "key": VARIABLE}}}] if secret else []
-            return json.dumps({"cserf-sidecar": {**settings, "extraEnv": variables}})
+            return json.dumps({"cserf-sidecar": {**values, "extraEnv": variables}})
         kind = {"deployment": "Deployment", "statefulset": "StatefulSet"}[self.subject]
-        return json.dumps({**settings, "kind": kind, **({"encryption": {"keyringSecret": secret}} if secret else {})})
+        return json.dumps({**values, "kind": kind, "encryption": {**encryption, "keyringSecret": secret or ""}})
 
     def create_key(self):
-        """Returns the name of the Secret."""
+        """As the last release's manual says. Returns the name of the Secret."""
         if self.is_sidecar:
-            self.namespace.create_sidecar_key("shop")
+            self.namespace.must("create", "secret", "generic", "shop-serf-sidecar-secrets",
+                                f"--from-literal={VARIABLE}={new_key()}")
             return "shop-serf-sidecar-secrets"
         self.namespace.create_keyring()
         return "serf-keyring"
@@ -155,40 +178,38 @@ class Scenario:
     def with_helm(self):
         def upgrade(chart, values):
             self.namespace.helm("upgrade", "--install", "serf", chart, "--values=-", input=values)
-
-        def go_back():
-            """With the steps of the changelog, after checking that it is refused without them."""
-            refused = self.namespace.cluster.run("helm", f"--namespace={self.namespace.name}", "upgrade", "serf", old,
-                                                 "--values=-", input=values)
-            assert refused.returncode != 0
-            if self.is_sidecar:
-                self.namespace.must("delete", "service", "serf-sidecar-serf-join")
-            upgrade(old, named)
         old, new = self.charts()
-        values = self.values(self.create_key() if self.key == "key" else None)
-        named = self.values("serf-serf-sidecar-key" if self.is_sidecar else "serf-keyring")
+        secret = self.create_key() if self.key == "own" else None
+        before = self.values(encryption="disabled") if self.key == "plaintext" else self.values(secret)
+        to_old, to_new = partial(upgrade, old, before), partial(upgrade, new, self.values(secret, rotates=True))
         if self.key == "new":
-            return partial(upgrade, new, values), go_back, partial(upgrade, new, named)
-        return partial(upgrade, old, values), partial(upgrade, new, values), partial(self.namespace.helm, "rollback", "serf")
+            return partial(upgrade, new, self.values()), to_old, to_new
+        return to_old, to_new, partial(self.namespace.helm, "rollback", "serf")
 
     def with_template(self):
-        """The last release was rendered without a namespace, and the upgrade is rendered with one."""
-        def apply(chart, values, *words):
-            done = self.namespace.cluster.run("helm", "template", "serf", chart, "--skip-tests", "--values=-", *words,
-                                              input=values)
+        def apply(chart, values):
+            manifests = self.namespace.helm("template", "serf", chart, "--skip-tests", "--values=-", input=values)
+            self.namespace.must("apply", "--filename=-", input=manifests)
+            return manifests
+
+        def install():
+            """The pods wait, until the command in the manifests has created their Secret."""
+            command, = re.findall("kubectl create secret .*", apply(new, self.values()))
+            wait_until(lambda: "not found" in self.namespace.must("get", "events"), "a pod waits for the Secret")
+            assert {pod["status"]["phase"] for pod in self.namespace.pods().values()} == {"Pending"}
+            done = self.namespace.cluster.run("sh", "-c", f"{command} --namespace={self.namespace.name}")
             assert done.returncode == 0, done.stderr
-            self.namespace.must("apply", "--filename=-", input=done.stdout)
         old, new = self.charts()
-        before = self.values(self.create_key() if self.key == "key" else None)
-        after = before if self.key == "key" else self.values(encryption="disabled")
-        return (partial(apply, old, before), partial(apply, new, after, f"--namespace={self.namespace.name}"),
-                partial(apply, old, before))
+        if self.key == "new":  # The last release's charts render only with a named Secret.
+            named = self.values("serf-serf-sidecar-key" if self.is_sidecar else "serf-keyring")
+            return install, partial(apply, old, named), partial(apply, new, self.values(rotates=True))
+        secret = self.create_key()
+        to_old = partial(apply, old, self.values(secret))
+        return to_old, partial(apply, new, self.values(secret, rotates=True)), to_old
 
     def kustomization(self, name, source):
-        """The last release's base mounts the key only with a component, and this one runs without a key only if told to."""
-        is_released = source == self.released
         literals = [f"SERF_AGENT_EVENT_HANDLERS={SETTINGS['event_handlers'][0]}"]
-        if self.key == "plaintext" and not is_released:
+        if self.key == "plaintext":
             literals.append("SERF_AGENT_ENCRYPTION=disabled")
         item = shop_deployment()
         item["spec"].update(replicas=2, minReadySeconds=5)
@@ -197,9 +218,11 @@ class Scenario:
             fields = {"components": ["kubernetes/components/app-sidecar"],
                       "configMapGenerator": [{"name": "shop-serf-sidecar-settings", "literals": literals}]}
         else:
-            fields = {"resources": ["kubernetes/base"],
-                      "components": ["kubernetes/components/encrypted"] if is_released and self.key != "plaintext" else [],
+            fields = {"resources": ["kubernetes/base"], "components": [],
                       "configMapGenerator": [{"name": "serf-settings", "behavior": "merge", "literals": literals}]}
+        if source == DIRECTORY and self.key != "plaintext":
+            fields["components"].append(f"kubernetes/components/{'sidecar-' * self.is_sidecar}key-rotation")
+            fields["patches"] = [SHORT_WAITS_PATCH if self.is_sidecar else BASE_WAITS_PATCH]
         path = write_application(self.directory / name, "shop", [item], **fields)
         (path / "kubernetes").symlink_to(source)
         return partial(self.namespace.must, "apply", "-k", path)
@@ -207,12 +230,12 @@ class Scenario:
     def with_kustomize(self):
         if self.key != "plaintext":
             self.create_key()
-        old, new = self.kustomization("old", self.released), self.kustomization("new", DIRECTORY)
-        return (new, old, new) if self.key == "new" else (old, new, old)
+        old = self.kustomization("old", self.released)
+        return old, self.kustomization("new", DIRECTORY), old
 
 
-SCENARIOS = (*map("-".join, itertools.product(("deployment", "sidecar"), ("helm", "kustomize"), ("plaintext", "key", "new"))),
-             "statefulset-helm-plaintext", "statefulset-template-plaintext", "sidecar-template-plaintext", "sidecar-template-key")
+WAYS = ("helm-generated", "helm-new", "helm-plaintext", "template-own", "template-new", "kustomize-own", "kustomize-plaintext")
+SCENARIOS = (*map("-".join, itertools.product(("deployment", "sidecar"), WAYS)), "statefulset-helm-own", "sidecar-helm-own")
 
 
 @pytest.fixture(scope="module")

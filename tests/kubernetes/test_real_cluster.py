@@ -226,7 +226,7 @@ def test_the_budget_lets_one_member_go_at_a_time(base):
 def test_a_drained_node_has_no_member_and_the_cluster_is_complete(base):
     base.wait_one_cluster()
     drained = next(iter(base.pods().values()))["spec"]["nodeName"]
-    base.must("drain", drained, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=150s")
+    base.must("drain", drained, "--ignore-daemonsets", "--timeout=150s")
     base.wait_rolled_out()
     assert len(base.wait_one_cluster()) == 3
     assert drained not in {pod["spec"]["nodeName"] for pod in base.pods().values()}
@@ -315,7 +315,7 @@ def check_upgrade_and_rollback(namespace, upgrade, roll_back, secret=None):
 
 
 def base_with_rollout_undo(namespace, released):
-    namespace.must("apply", "-k", released / "base")
+    namespace.must("apply", "-k", released / "overlays/plaintext")
     check_upgrade_and_rollback(namespace, lambda: namespace.must("apply", "-k", "kubernetes/overlays/plaintext"),
                                lambda: namespace.must("rollout", "undo", "deployment/serf"))
 
@@ -329,7 +329,7 @@ def encrypted_with_old_manifests(namespace, released):
 
 
 def chart_with_generated_key(namespace, released):
-    namespace.helm("install", "serf", released / "helm/serf", "--set=encryption.autoGenerate=true")
+    namespace.helm("install", "serf", released / "helm/serf")
     check_upgrade_and_rollback(namespace, lambda: namespace.helm("upgrade", "serf", CHART, "--reuse-values"),
                                lambda: namespace.helm("rollback", "serf"), "serf-keyring")
 

@@ -15,7 +15,7 @@ from agents import OURS, REPOSITORY, wait_until
 from chart import CHART, DISABLED, HELMS
 from containers import version
 from key_life import new_key
-from kube_objects import agent_of
+from kube_objects import agent_of, mounts_of
 from manifests import DIRECTORY, TOOLS, pod_of, unpack
 from previous import COMMIT, previous_release
 from real import bare_api_server
@@ -25,7 +25,6 @@ from sidecar import recipe, running_chart, shop_deployment, variables_of, write_
 pytestmark = [pytest.mark.slow, pytest.mark.unsharded]
 
 VARIABLE = "SERF_AGENT_ENCRYPT_KEY"
-GENERATED = "shop-serf-sidecar-key"
 NUMBERS = itertools.count(1)
 
 
@@ -76,10 +75,10 @@ class Site(Namespace):
         variables = variables_of(objects, {"metadata.name": agent.name, "metadata.namespace": self.name,
                                            "status.podIP": agent.host}, secrets)
         volumes = {volume["name"]: volume for volume in pod_of(objects[0])["spec"].get("volumes", [])}
-        for mount in container.get("volumeMounts", []):
+        for mount in mounts_of(container):
             directory = self.agents.new_path(mount["name"], "")
             directory.mkdir()
-            for entry, text in secrets.get(volumes[mount["name"]].get("secret", {}).get("secretName"), {}).items():
+            for entry, text in secrets.get(volumes.get(mount["name"], {}).get("secret", {}).get("secretName"), {}).items():
                 (directory / entry).write_text(text, "utf-8")
             variables.update({key: value.replace(mount["mountPath"], str(directory), 1)
                               for key, value in variables.items() if value.startswith(mount["mountPath"] + "/")})
@@ -160,20 +159,25 @@ def test_a_generated_key_outlasts_upgrades_rollbacks_and_a_reinstallation(site, 
 
 @both_helms
 @both_charts
-@pytest.mark.parametrize("encrypted", [False, True], ids=["without a key", "with a key"])
-def test_a_cluster_of_the_last_release_keeps_what_it_has(site, charts, helm, kind, encrypted):
+@pytest.mark.parametrize("key", ["none", "generated", "own"])
+def test_a_cluster_of_the_last_release_keeps_what_it_has(site, charts, helm, kind, key):
     old, new, prefix = charts[kind]
     values = []
-    if encrypted and kind == "serf":
-        values = ["--set=encryption.autoGenerate=true"]
-    elif encrypted:
+    if key == "own" and kind == "serf":
+        site.must("create", "secret", "generic", "own", f"--from-literal=keyring.json={json.dumps([new_key()])}")
+        values = ["--set=encryption.keyringSecret=own"]
+    elif key == "own":
         site.must("create", "secret", "generic", "own", f"--from-literal={VARIABLE}={new_key()}")
         values = [named_key(prefix, "own")]
-    for words in (["install", "shop", old, *values], ["upgrade", "shop", new, "--reset-values", *values], ["rollback", "shop"],
-                  ["upgrade", "shop", new, "--reuse-values"], ["upgrade", "shop", new, "--reset-values", *values],
-                  ["upgrade", "shop", old, "--reset-values", *values]):
+    site.must_helm(helm, "install", "shop", old, *([f"--set={prefix}{DISABLED}"] if key == "none" else values))
+    site.roll("shop", key != "none")
+    for words in (["upgrade", "shop", new, "--reset-values", *values], ["rollback", "shop"],
+                  ["upgrade", "shop", new, "--reuse-values"], ["upgrade", "shop", old, "--reset-values", *values],
+                  ["upgrade", "shop", new, "--reset-values", *values]):
         site.must_helm(helm, *words)
-        site.roll("shop", encrypted)
+        site.roll("shop", key != "none")
+    site.must_helm(helm, "uninstall", "shop")
+    assert not site.get("services")["items"]
 
 
 @both_helms
@@ -195,17 +199,10 @@ def test_reused_values_keep_the_sidecar_s_image_only_if_it_was_chosen(site, char
 
 @both_helms
 @both_charts
-def test_going_back_to_the_last_release_s_chart_is_refused_until_the_values_name_the_generated_key(site, charts, helm, kind):
-    old, new, prefix = charts[kind]
-    site.must_helm(helm, "install", "shop", new)
-    site.roll("shop", encrypted=True)
-    reason = site.refused(helm, "upgrade", "shop", old)
-    if kind == "library":
-        assert f"name the Secret {GENERATED}" in reason
-        site.must("delete", "service", "serf-sidecar-shop-join")
-    values = named_key(prefix, GENERATED) if kind == "library" else "--set=encryption.autoGenerate=true"
-    for chart in (old, new):
-        site.must_helm(helm, "upgrade", "shop", chart, values)
+def test_a_new_release_keeps_its_key_with_the_last_release_s_chart(site, charts, helm, kind):
+    old, new, _ = charts[kind]
+    for chart in (new, old, new):
+        site.must_helm(helm, "upgrade", "--install", "shop", chart)
         site.roll("shop", encrypted=True)
 
 
@@ -244,13 +241,13 @@ def test_the_releases_of_one_cluster_share_its_generated_key(site, tmp_path):
 
 
 def test_pods_that_have_lost_their_workload_keep_running_without_a_key(site, charts):
-    old, new, _ = charts["serf"]
-    site.helm("install", "shop", old)
+    _, chart, _ = charts["serf"]
+    site.helm("install", "shop", chart, f"--set={DISABLED}")
     site.roll("shop", encrypted=False)
     pod = site.get("deployment", "shop")["spec"]["template"]
     site.create({"apiVersion": "v1", "kind": "Pod", **pod, "metadata": {**pod["metadata"], "name": "orphan"}})
     site.must("delete", "deployment", "shop")
-    site.helm("upgrade", "shop", new)
+    site.helm("upgrade", "shop", chart, "--reset-values")
     site.roll("shop", encrypted=False)
 
 
@@ -267,9 +264,16 @@ def application(directory, source, *settings):
     return path
 
 
-def test_a_new_sidecar_gets_its_key_from_the_command_in_its_log_and_keeps_it_in_a_rollback(site, released, tmp_path):
-    site.must("apply", "-k", application(tmp_path, REPOSITORY))
+@pytest.mark.parametrize("is_new", [False, True], ids=["of the last release", "new"])
+def test_a_sidecar_keeps_the_key_from_the_command_in_its_log(site, released, tmp_path, is_new):
+    site.must("apply", "-k", application(tmp_path, REPOSITORY if is_new else released))
     site.create_key_as_told("shop")
+    site.roll("shop", encrypted=True)
+    if is_new:  # The changelog's step for going back.
+        site.must("create", "secret", "generic", "shop-serf-sidecar-secrets",
+                  f"--from-literal={VARIABLE}={site.secrets()['shop-serf-sidecar-key'][VARIABLE]}")
+    else:  # as if a Helm release had left it behind
+        site.create_sidecar_key("shop")
     for source in (REPOSITORY, released, REPOSITORY):
         site.must("apply", "-k", application(tmp_path, source))
         site.roll("shop", encrypted=True)
@@ -278,22 +282,20 @@ def test_a_new_sidecar_gets_its_key_from_the_command_in_its_log_and_keeps_it_in_
 def test_a_new_base_gets_its_key_from_the_command_in_its_log_and_keeps_it_in_a_rollback(site, released):
     site.must("apply", "-k", DIRECTORY / "base")
     site.create_key_as_told("serf")
-    for directory in (DIRECTORY / "base", released / "kubernetes/overlays/encrypted", DIRECTORY / "overlays/encrypted"):
+    for directory in (DIRECTORY / "base", released / "kubernetes/base", DIRECTORY / "overlays/encrypted"):
         site.must("apply", "-k", directory)
         site.roll("serf", encrypted=True)
 
 
 @pytest.mark.parametrize("name", ["serf", "shop"], ids=["base", "sidecar"])
-def test_no_pod_of_an_unencrypted_cluster_starts_after_an_upgrade_until_encryption_is_disabled(site, released, tmp_path, name):
-    old, new, disabled = (released / "kubernetes/base", DIRECTORY / "base", DIRECTORY / "overlays/plaintext")
+def test_a_cluster_without_a_key_starts_only_while_encryption_is_disabled(site, released, tmp_path, name):
+    default, old, new = DIRECTORY / "base", released / "kubernetes/overlays/plaintext", DIRECTORY / "overlays/plaintext"
     if name == "shop":
-        old, new = (application(tmp_path, source) for source in (released, REPOSITORY))
-        disabled = application(tmp_path, REPOSITORY, "SERF_AGENT_ENCRYPTION=disabled")
-    site.must("apply", "-k", old)
-    site.roll(name, encrypted=False)
-    site.must("apply", "-k", new)
-    agent = site.prepare_pod(name).spawn()
-    assert agent.wait_exit() == 1 and "SERF_AGENT_ENCRYPTION=disabled" in agent.log()
-    for directory in (disabled, old):
+        default = application(tmp_path, REPOSITORY)
+        old, new = (application(tmp_path, source, "SERF_AGENT_ENCRYPTION=disabled") for source in (released, REPOSITORY))
+    for directory in (old, new, old):
         site.must("apply", "-k", directory)
         site.roll(name, encrypted=False)
+    site.must("apply", "-k", default)
+    agent = site.prepare_pod(name).spawn()
+    assert agent.wait_exit() == 1 and "SERF_AGENT_ENCRYPTION=disabled" in agent.log()

@@ -19,8 +19,7 @@ from manifests import parse, require_tools
 from real import cluster, policies
 from real.namespace import Namespace
 from sidecar import SELECTED, example_text, recipe, recipe_path, write_application
-from sidecar_routes import (KEYRING, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, VARIABLE, VARIABLE_SECRET, Kustomize,
-                            LibraryChart)
+from sidecar_routes import KEYRING, KEYRING_SECRET, REPLICAS, ROUTES, VARIABLE, VARIABLE_SECRET, Kustomize, LibraryChart
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
 
@@ -153,8 +152,8 @@ def delete_workload(namespace):
     namespace.must("delete", WORKLOAD, "--cascade=foreground")
 
 
-@pytest.mark.parametrize("route", ROUTES)
-def test_the_cron_job_rotates_the_key_without_a_rollout(namespaces, ledger, tmp_path, route):
+@pytest.mark.parametrize("route, name", [(Kustomize, "shop-key-rotation"), (LibraryChart, "serf-sidecar-shop-key-rotation")])
+def test_the_cron_job_rotates_the_key_without_a_rollout(namespaces, ledger, tmp_path, route, name):
     namespace = namespaces(f"rotation-{route.__name__.lower()}", selector=PODS)
     life = life_in(namespace, route, ledger, tmp_path)
     life.start_encrypted("OLD")
@@ -162,9 +161,9 @@ def test_the_cron_job_rotates_the_key_without_a_rollout(namespaces, ledger, tmp_
     assert set(namespace.members(min(pods))) == set(pods)
 
     application = route(tmp_path, life.application.container, VARIABLE)
-    application.add_rotation(ROTATION.read_text("utf-8").replace("rotate-key ", "rotate-key -settle=3s -wait=3s "))
+    application.add_rotation()
     application.deploy(namespace)
-    namespace.must("create", "job", "rotate-now", "--from=cronjob/shop-key-rotation")
+    namespace.must("create", "job", "rotate-now", f"--from=cronjob/{name}")
     namespace.must("wait", "--for=condition=complete", "job/rotate-now", "--timeout=150s")
     assert "failed" not in namespace.get("job", "rotate-now")["status"]
     assert namespace.wait_one_cluster() == pods

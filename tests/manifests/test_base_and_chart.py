@@ -24,8 +24,7 @@ ALIKE = {
 # and passes the label as a setting. It always lets pods read their mounts, computes the rotation timeouts, and allows
 # the job's gossip in the members' policy. The manifests exclude pods of chart releases, and name their Services in
 # variables, which follow a name prefix. Their Services target ports by name, so that a patch can move one. Their agent
-# has to explain a missing Secret, which the chart would have generated. The chart clears each of the members' tags in the
-# rotation's pod, whereas the manifests cannot know them, and list the pod's own.
+# has to explain a missing Secret, which the chart would have generated.
 OWN_WAY = re.compile(r"""
     .*/metadata/(labels|annotations)/.*
     | .*/app\.kubernetes\.io/(instance|component)
@@ -34,7 +33,7 @@ OWN_WAY = re.compile(r"""
     | .*/subjects/[^/]*/namespace
     | DaemonSet/serf/.*/tolerations/.* | Service/serf-.*/spec/ports/.*/targetPort
     | settings/SERF_AGENT_ENCRYPTION | .*/env/SERF_KEY_SECRET/.* | .*/secret/optional
-    | CronJob/.*/(activeDeadlineSeconds|command/\d+|env/SERF_ONLY_TAGS/.*)
+    | CronJob/.*/(activeDeadlineSeconds|command/\d+)
     | NetworkPolicy/serf-key-rotation/spec/egress/1/.*
     | ServiceMonitor/serf/spec/(jobLabel|endpoints/0/relabelings/.*)
     | .*/matchExpressions/.* | .*/env/SERF_DISCOVERY_ADDRESS/.*

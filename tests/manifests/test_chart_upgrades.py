@@ -73,7 +73,8 @@ def test_the_documented_steps_are_allowed(upgrade, steps):
     (f"{GENERATED},kind=DaemonSet", "kind=DaemonSet,replicas=0", "daemonset")])
 def test_no_key_is_generated_while_pods_run_with_another(upgrade, old, new, kind):
     done = upgrade(old, f"{GENERATED},{new}", deleted_kind="Secret")
-    assert done.returncode != 0 and f"exec {kind}/my-serf -c serf -- cat /keyring/keyring.json" in done.stderr, done.stderr
+    assert done.returncode != 0
+    assert f"exec {kind}/my-serf -c serf -- sh -c 'cat $SERF_AGENT_KEYRING_FILE'" in done.stderr, done.stderr
 
 
 @pytest.mark.parametrize("old, new", [("", f"{PLAIN_IN},{PLAIN_OUT}"), (GENERATED, "replicas=0"), (f"{GENERATED},replicas=0", ""),

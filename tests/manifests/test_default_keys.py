@@ -1,20 +1,25 @@
 """Both charts give a new cluster a key, leave a running one as it is, and ask the user whenever they cannot tell which it is.
+Without a cluster to look at, they name the key's Secret, and render no key.
 
 tests/kubernetes/test_real_default_keys.py runs upgrades and rollbacks on a real API server."""
 
 import base64
 import json
+import re
 
 import pytest
 
 from chart import CHART, DISABLED, HELMS
-from kube_objects import agent_of, named, workload
-from manifests import parse, pod_of, problems, require_tools, tool
-from sidecar import LIBRARY, application_chart, services_of
+from kube_objects import agent_of, workload
+from manifest_rules import check_drain_needs_no_flag
+from manifests import parse, pod_of, problems, require_tools, tool, unpack
+from previous import COMMIT
+from sidecar import LIBRARY, application_chart, services_of, variables_of
 
 VARIABLE = "SERF_AGENT_ENCRYPT_KEY"
 OWN_KEY = f"extraEnv[0].name={VARIABLE},extraEnv[0].valueFrom.secretKeyRef.name=own,extraEnv[0].valueFrom.secretKeyRef.key=key"
 OWN_FILE = f"extraEnv[0].name={VARIABLE}_FILE,extraEnv[0].value=/keys/key"
+DEFAULT_SECRETS = {"serf": "shop-serf-keyring", "library": "shop-serf-sidecar-key"}
 OWN_SOURCE = "extraEnvFrom[0].secretRef.name=own"
 
 
@@ -105,10 +110,33 @@ def test_the_generated_key_is_enough_for_what_needs_a_keyring(server, tmp_path, 
     assert key_source(Release(server, tmp_path, "serf").deploy(values)) == "shop-serf-keyring"
 
 
-@pytest.mark.parametrize("values", ["", OWN_SOURCE])
-def test_a_chart_that_is_only_rendered_asks_for_a_choice(release, values):
-    done = release.render(values)
-    assert done.returncode != 0 and "disabled" in done.stderr and "create secret generic shop-serf-" in done.stderr
+@pytest.mark.parametrize("helm", HELMS)
+@pytest.mark.parametrize("values, words", [("", []), ("", ["--is-upgrade"]), ("settings.retry_join=old-members", [])],
+                         ids=["installation", "preview", "seed nodes"])
+def test_a_chart_that_is_only_rendered_names_the_secret_and_the_command_that_creates_it(release, helm, values, words):
+    release.helm = helm
+    done = release.render(values, *words)
+    assert done.returncode == 0, done.stderr
+    objects = parse(done.stdout)
+    assert key_source(objects) == DEFAULT_SECRETS[release.kind] and not secrets_of(objects)
+    assert re.findall(r"kubectl create secret generic (\S+)", done.stdout) == [key_source(objects)]
+
+
+def test_a_preview_shows_no_change_of_a_release_with_a_generated_key(release):
+    assert secrets_of(release.deploy())
+    assert release.render("", "--is-upgrade").stdout == release.attempt().stdout
+
+
+def test_a_rendered_library_chart_requires_a_key_from_either_the_default_secret_or_the_user_s_source(library):
+    objects = parse(library.render(OWN_SOURCE).stdout)
+    reference, = (entry["valueFrom"]["secretKeyRef"] for entry in agent_of(objects)["env"] if entry["name"] == VARIABLE)
+    assert reference == {"name": DEFAULT_SECRETS["library"], "key": VARIABLE, "optional": True}
+    assert setting_of(objects) == "required" and not secrets_of(objects)
+
+
+def test_the_notes_give_the_command_if_the_chart_generates_no_key():
+    done = tool("helm", "install", "shop", CHART, "--dry-run=client")
+    assert "kubectl create secret generic shop-serf-keyring " in done.stdout.partition("NOTES:")[2], done.stderr
 
 
 @pytest.mark.parametrize("helm", HELMS)
@@ -117,8 +145,22 @@ def test_lint_needs_no_choice(release, helm):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_a_chart_that_is_only_rendered_generates_no_key_even_on_request(server, tmp_path):
-    assert "only rendered" in Release(server, tmp_path, "serf").render("encryption.autoGenerate=true").stderr
+@pytest.mark.parametrize("values", ["encryption.autoGenerate=true", "encryption.autoGenerate=false", OWN_SOURCE,
+                                    "kind=DaemonSet", "encryption.rotation.enabled=true"])
+def test_the_serf_chart_renders_no_key_whatever_the_values(server, tmp_path, values):
+    objects = parse(Release(server, tmp_path, "serf").render(values).stdout)
+    assert key_source(objects) == "shop-serf-keyring" and not secrets_of(objects)
+
+
+@pytest.mark.parametrize("values, copy", [("", "/dev/shm"), ("kind=StatefulSet", "/dev/shm"),
+                                          ("extraContainers[0].name=logs,extraContainers[0].image=logs", "/keyring")])
+def test_the_keyring_s_copy_has_a_volume_only_if_other_containers_could_read_it(server, tmp_path, values, copy):
+    objects = parse(Release(server, tmp_path, "serf").render(values).stdout)
+    assert variables_of(objects)["SERF_AGENT_KEYRING_FILE"] == f"{copy}/keyring.json"
+    if values.startswith("extraContainers"):
+        assert {"name": "keyring", "mountPath": copy} in agent_of(objects)["volumeMounts"]
+    else:
+        check_drain_needs_no_flag(pod_of(workload(objects))["spec"])
 
 
 @pytest.mark.parametrize("values, setting", [(DISABLED, "disabled"), (OWN_FILE, "required"),
@@ -138,7 +180,7 @@ def test_a_running_cluster_without_a_key_stays_that_way(release):
 def test_an_upgrade_that_forgets_the_user_s_key_starts_no_pod_without_one(release):
     release.deploy(OWN_FILE)
     done = release.attempt()
-    assert "no longer name" in done.stderr if release.kind == "library" else setting_of(parse(done.stdout)) == "required"
+    assert "already runs" in done.stderr if release.kind == "library" else setting_of(parse(done.stdout)) == "required"
 
 
 def test_an_upgrade_keeps_the_running_secret_through_a_change_of_kind(server, tmp_path):
@@ -153,8 +195,15 @@ def test_no_key_is_generated_for_pods_that_might_need_another(release, values, r
     assert reason in release.refusal(values)
 
 
+def test_pods_with_seed_nodes_use_the_default_secret_once_it_exists(release):
+    release.server.running = [secret(DEFAULT_SECRETS[release.kind])]
+    objects = release.deploy("settings.retry_join=old-members")
+    assert key_source(objects) == DEFAULT_SECRETS[release.kind] and not secrets_of(objects)
+
+
 def test_refusing_a_generated_key_is_not_a_choice_to_run_without_one(server, tmp_path):
-    assert DISABLED in Release(server, tmp_path, "serf").refusal("encryption.autoGenerate=false")
+    objects = Release(server, tmp_path, "serf").deploy("encryption.autoGenerate=false")
+    assert key_source(objects) == "shop-serf-keyring" and not secrets_of(objects)
 
 
 @pytest.mark.parametrize("old, new", [("", DISABLED), (DISABLED, "encryption.keyringSecret=own")])
@@ -170,11 +219,12 @@ def test_the_library_allows_the_three_steps_and_a_rollback_of_the_first(library)
         library.deploy(values)
 
 
-@pytest.mark.parametrize("entry, source", [("SERF_RPC_AUTH", "shop-serf-sidecar-key"), (VARIABLE, None)])
-def test_the_library_generates_a_key_only_if_the_user_s_secret_has_none(library, entry, source):
+@pytest.mark.parametrize("entry, count", [("SERF_RPC_AUTH", 1), (VARIABLE, 0)])
+def test_the_library_generates_a_key_only_if_the_user_s_secret_has_none(library, entry, count):
     library.server.running = [secret("own", **{entry: ""})]
     objects = library.deploy(OWN_SOURCE)
-    assert key_source(objects) == source and setting_of(objects) == "required"
+    assert len(secrets_of(objects)) == [entry["name"] for entry in agent_of(objects)["env"]].count(VARIABLE) == count
+    assert setting_of(objects) == "required"
 
 
 def test_another_release_of_the_cluster_gets_its_generated_key(library):
@@ -190,7 +240,7 @@ def test_another_release_of_the_cluster_gets_its_generated_key(library):
 def test_another_release_of_a_cluster_without_a_generated_key_has_to_choose(library, values):
     library.deploy(values)
     library.name = "worker"
-    assert "already form this cluster" in library.refusal("cluster=shop")
+    assert "already runs" in library.refusal("cluster=shop")
 
 
 def test_a_lost_secret_is_not_replaced_with_a_new_key(library):
@@ -207,9 +257,29 @@ def test_the_user_s_secret_replaces_the_generated_one_only_with_the_same_key(lib
     assert key_source(library.deploy(OWN_KEY)) == "own"
 
 
-def test_only_a_release_with_a_generated_key_blocks_the_last_release_s_library(library):
-    annotations = named(library.deploy(), "Service", "serf-sidecar-shop-join")["metadata"]["annotations"]
-    assert "shop-serf-sidecar-key" in annotations["meta.helm.sh/release-name"]
+def test_a_renamed_cluster_keeps_its_secret_unless_it_joins_another(library):
+    library.deploy()
+    assert key_source(library.deploy("cluster=store")) == "shop-serf-sidecar-key"
     library.name = "blog"
-    services = services_of(library.deploy(OWN_KEY))
-    assert not [item for item in services if "helm.sh/hook" in item["metadata"].get("annotations", {})]
+    library.deploy()
+    assert key_source(library.deploy("cluster=store")) == "shop-serf-sidecar-key"
+
+
+def hooks_of(objects):
+    return [item["metadata"].get("annotations", {}).get("helm.sh/hook") for item in services_of(objects)]
+
+
+def test_the_services_of_a_new_release_are_no_hooks(library):
+    assert hooks_of(library.deploy()) == [None, None]
+
+
+def test_the_last_release_s_key_is_kept_and_previewed(release, tmp_path_factory):
+    directory, chart = tmp_path_factory.mktemp("released"), release.chart
+    charts = unpack(COMMIT, directory, "kubernetes") / "kubernetes/helm"
+    release.chart = charts / "serf" if release.kind == "serf" else application_chart(directory, charts / "cserf-sidecar")
+    made, = secrets_of(release.deploy())
+    release.chart = chart
+    for objects in (parse(release.render("", "--is-upgrade").stdout), release.deploy()):
+        assert key_source(objects) == made["metadata"]["name"] and not secrets_of(objects)
+    if release.kind == "library":  # Helm would refuse to take over the Service that the last release made a hook.
+        assert hooks_of(objects) == [None, "post-delete"]

@@ -12,8 +12,8 @@ from agents import REPOSITORY
 from containers import version
 from kube_objects import (BUILT, GOSSIP_PORT, agent_of, keys_of_the_agent, members_policy, named, service_of, settings,
                           workload)
-from manifest_rules import (check_discovery, check_exposure, check_grace, check_policy, check_probes, check_replacing,
-                            check_rotation, check_spread, check_target_ports, check_timeouts, joined)
+from manifest_rules import (check_discovery, check_drain_needs_no_flag, check_exposure, check_grace, check_policy, check_probes,
+                            check_replacing, check_rotation, check_spread, check_target_ports, check_timeouts, joined)
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools
 
 pytestmark = pytest.mark.unsharded
@@ -172,7 +172,7 @@ def test_http_is_only_reachable_from_the_monitoring_namespace(built, name):
     policy = members_policy(built[name])
     assert policy or name in ("overlays/daemonset", "overlays/from-seed")
     if policy:
-        check_policy(policy)
+        check_policy(policy, has_application=name == "overlays/sidecar")
 
 
 @pytest.mark.parametrize("name", BUILT)
@@ -255,7 +255,7 @@ def test_the_daemonset_is_encrypted_as_it_is_on_the_node_s_network(built):
     pod = workload(built["overlays/daemonset"])["spec"]["template"]["spec"]
     values = settings(built["overlays/daemonset"])
     assert pod["hostNetwork"] is True
-    assert values["SERF_AGENT_KEYRING_FILE"] == "/keyring/keyring.json"
+    assert values["SERF_AGENT_KEYRING_FILE"] == "/dev/shm/keyring.json"
     assert values["SERF_AGENT_RPC_ADDR"].startswith("unix:")
     assert values["SERF_RPC_ADDR"] == values["SERF_AGENT_RPC_ADDR"]
 
@@ -333,7 +333,15 @@ def check_keyring(pod, agent):
     source, copy = (os.path.dirname(values[f"SERF_AGENT_KEYRING_{name}"])
                     for name in ("SOURCE", "FILE"))
     assert volumes[mounts[source]]["secret"]["secretName"] == "serf-keyring"
-    assert volumes[mounts[copy]]["emptyDir"]["medium"] == "Memory"
+    if pod.get("initContainers"):  # The application would share /dev/shm.
+        assert volumes[mounts[copy]]["emptyDir"]["medium"] == "Memory"
+    else:
+        assert copy == "/dev/shm"
+
+
+@pytest.mark.parametrize("name", [name for name in BUILT if name not in ("overlays/daemonset", "overlays/sidecar")])
+def test_a_drain_evicts_standalone_agents_without_a_flag(built, name):
+    check_drain_needs_no_flag(workload(built[name])["spec"]["template"]["spec"])
 
 
 def test_the_job_gossips_where_the_members_have_no_policy_of_their_own(built):

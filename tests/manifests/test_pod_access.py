@@ -9,7 +9,7 @@ import pytest
 
 from chart import CHART
 from default_access import ADDRESS, IMAGE, KEY, Access, Machine
-from kube_objects import agent_of, workload
+from kube_objects import agent_of, mounts_of, workload
 from manifests import DIRECTORY, must, parse, pod_of
 from namespace import NEEDS_ROOT, can_switch_user
 from sidecar import application_chart, user_workload, variables_of, write_application
@@ -18,7 +18,7 @@ from users import entrypoint, kubelet_hosts
 pytestmark = pytest.mark.skipif(not can_switch_user(), reason=NEEDS_ROOT)
 
 USERS_SECRETS = {"serf-keyring": {"keyring.json": json.dumps([KEY])},
-                 "shop-serf-sidecar-secrets": {"SERF_AGENT_ENCRYPT_KEY": KEY}}
+                 "shop-serf-sidecar-key": {"SERF_AGENT_ENCRYPT_KEY": KEY}}
 FIELDS = {"status.podIP": ADDRESS, "status.hostIP": ADDRESS, "spec.nodeName": "node-1"}
 WITHOUT_PEERS = {"SERF_DISCOVERY_ADDRESS": "", "SERF_AGENT_RETRY_JOIN": ""}
 IN_A_POD = Access(stranger_joins=False, other_user="controls", other_host="metrics")
@@ -34,7 +34,7 @@ def machine(tmp_path, private_network, built):
 def mount_volumes(objects, secrets, root, variables):
     """Creates the agent's volumes under `root`, and returns the variables with their paths moved there."""
     volumes = {volume["name"]: volume for volume in pod_of(workload(objects))["spec"].get("volumes", [])}
-    for mount in agent_of(objects).get("volumeMounts", []):
+    for mount in mounts_of(agent_of(objects)):
         path, directory = mount["mountPath"], root / mount["name"]
         directory.mkdir()
         directory.chmod(0o777)

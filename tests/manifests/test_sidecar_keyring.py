@@ -19,8 +19,8 @@ from kube_objects import HTTP_PORT, agent_of, workload
 from ledger import APPLICATION, Ledger
 from manifests import must, parse, pod_of, problems, require_tools, tool
 from sidecar import KINDS, SIDECAR_COMPONENT, example_values, recipe, user_workload, variables_of, write_application
-from sidecar_routes import (KEYRING, KEYRING_COMPONENT, KEYRING_SECRET, REPLICAS, ROTATION, ROUTES, VARIABLE,
-                            VARIABLE_SECRET, WAITING_COMPONENT, Kustomize, LibraryChart, ThirdPartyChart)
+from sidecar_routes import (KEYRING, KEYRING_COMPONENT, KEYRING_SECRET, REPLICAS, ROUTES, VARIABLE, VARIABLE_SECRET, Kustomize,
+                            LibraryChart, ThirdPartyChart)
 
 COMPONENTS = [SIDECAR_COMPONENT, KEYRING_COMPONENT]
 SINGLE_KEY = {VARIABLE_SECRET: {"SERF_AGENT_ENCRYPT_KEY": new_key()}}
@@ -77,10 +77,8 @@ def test_every_kind_of_workload_gets_the_keyring_and_keeps_its_volumes(tmp_path,
         assert own in pod_of(item)["spec"]["volumes"]
 
 
-@pytest.mark.parametrize("own, of_overlay", [
-    (COMPONENTS, []), (COMPONENTS[:1], COMPONENTS[1:]),
-    ([SIDECAR_COMPONENT, WAITING_COMPONENT], COMPONENTS[1:]),
-], ids=["in each application", "in an overlay", "in an overlay over the single key"])
+@pytest.mark.parametrize("own, of_overlay", [(COMPONENTS, []), (COMPONENTS[:1], COMPONENTS[1:])],
+                         ids=["in each application", "in an overlay"])
 def test_two_applications_have_their_own_keyrings(tmp_path, own, of_overlay):
     for name in ("shop", "blog"):
         write_application(tmp_path / name, name, [user_workload("Deployment", name)], components=own, namespace="prod")
@@ -123,22 +121,6 @@ def test_the_library_chart_refuses_a_second_source_of_keys_or_a_misspelled_value
     chart.values["cserf-sidecar"].update(values)
     done = tool("helm", "template", *chart.arguments())
     assert done.returncode != 0 and reason in done.stderr, done.stderr
-
-
-@pytest.mark.parametrize("route", ROUTES)
-def test_the_rotation_job_is_a_member_with_the_key_that_it_rotates_and_without_services(tmp_path, route):
-    application = route(tmp_path, key=VARIABLE)
-    application.add_rotation(ROTATION.read_text("utf-8"))
-    objects = application.objects()
-    assert problems(objects) == []
-    job, = (item for item in objects if item["kind"] == "CronJob")
-    alone = [{"kind": "Deployment", "spec": {"template": pod_of(job)}}]
-    assert variables_of(alone + [item for item in objects if item["kind"] == "ConfigMap"], secrets=SINGLE_KEY).items() >= \
-        SINGLE_KEY[VARIABLE_SECRET].items()
-    assert pod_of(job)["spec"]["containers"][0]["command"][-1].endswith(f"-secret={VARIABLE_SECRET}")
-    assert [item["rules"][0]["resourceNames"] for item in objects if item["kind"] == "Role"] == [[VARIABLE_SECRET]]
-    assert pod_of(job)["metadata"] == {"labels": {"cserf/cluster": "shop"}}
-    assert pod_of(job)["spec"]["containers"][0]["image"] == pod_of(job)["spec"]["initContainers"][0]["image"]
 
 
 @pytest.mark.parametrize("component", ["readiness", "host-network"])

@@ -1,15 +1,17 @@
 """The NetworkPolicies for a sidecar's gossip. tests/kubernetes/test_real_sidecar_security.py enforces them."""
 
-import ipaddress
 import json
 
 import pytest
 
-from chart import HELMS
+from chart import HELMS, rendered
+from kube_objects import members_policy
 from manifests import must, parse, problems, require_tools
-from manual import sections
+from manual import code_block, sections
 from sidecar import example_text
 from sidecar_routes import POLICIES, ROUTES, Kustomize, LibraryChart
+
+CONTAINER = {"name": "shop", "image": "shop"}
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -20,10 +22,7 @@ def tools():
 def policies_of(objects):
     """Returns {direction: (the labels of the pods that it isolates, [(peers, ports)])}."""
     def described(rule):
-        peers = rule.get("from", rule.get("to"))
-        if peers and all("ipBlock" in peer and not ipaddress.ip_network(peer["ipBlock"]["cidr"]).is_global for peer in peers):
-            peers = "private addresses"
-        return peers, {(port.get("protocol", "TCP"), port["port"]) for port in rule["ports"]}
+        return rule.get("from", rule.get("to")), {(port.get("protocol", "TCP"), port["port"]) for port in rule["ports"]}
     assert problems(objects) == []
     return {direction: (item["spec"]["podSelector"]["matchLabels"], list(map(described, item["spec"][direction.lower()])))
             for item in objects if item["kind"] == "NetworkPolicy" for direction in item["spec"]["policyTypes"]}
@@ -32,8 +31,7 @@ def policies_of(objects):
 def expected(directions=("Ingress", "Egress"), cluster="shop", **labels):
     gossip = [{"podSelector": {"matchLabels": {"cserf/cluster": cluster}}}], {("TCP", 7946), ("UDP", 7946)}
     dns = None, {("TCP", 53), ("UDP", 53), ("TCP", 5353), ("UDP", 5353)}
-    api_server = "private addresses", {("TCP", 443), ("TCP", 6443)}
-    rules = {"Ingress": [gossip], "Egress": [gossip, dns, api_server]}
+    rules = {"Ingress": [gossip], "Egress": [gossip, dns]}
     return {direction: ({"cserf/cluster": cluster, **labels}, rules[direction]) for direction in directions}
 
 
@@ -58,6 +56,21 @@ def test_a_release_can_limit_the_policies_to_its_own_pods_and_still_admit_the_wh
     chart.values["cserf-sidecar"]["cluster"] = "24"
     chart.values["cserf-sidecar"]["networkPolicy"]["matchLabels"] = {"app": "shop"}
     assert policies_of(chart.objects(helm)) == expected(cluster="24", app="shop")
+
+
+def test_the_manual_s_rule_for_the_api_server_opens_one_address_to_the_cluster_s_pods():
+    objects = parse(code_block("sidecar.md", "kind: NetworkPolicy"))
+    assert policies_of(objects) == {
+        "Egress": ({"cserf/cluster": "shop"}, [([{"ipBlock": {"cidr": "192.0.2.10/32"}}], {("TCP", 6443)})])}
+
+
+@pytest.mark.parametrize("values, is_open", [
+    ({}, True), ({"initContainers": [CONTAINER]}, True), ({"application": {"containers": [CONTAINER]}}, False),
+    ({"extraContainers": [CONTAINER]}, False), ({"initContainers": [{**CONTAINER, "restartPolicy": "Always"}]}, False),
+    ({"extraContainers": [CONTAINER], "discovery": "api"}, True)])
+def test_the_serf_chart_opens_the_api_server_s_ports_only_to_a_lone_agent_or_for_discovery(tmp_path, values, is_open):
+    rules = members_policy(rendered(tmp_path, values))["spec"]["egress"]
+    assert any(port["port"] == 443 for rule in rules for port in rule["ports"]) == is_open
 
 
 def test_the_manual_names_the_components_and_values():

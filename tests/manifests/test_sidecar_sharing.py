@@ -15,7 +15,6 @@ from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, r
 from sidecar import (EXAMPLES, KINDS, LIBRARY_CHOICE, SIDECAR_COMPONENT, application_chart, example, example_text,
                      example_values, services_of, shop_deployment, user_workload, variables_of, with_recipe, with_values,
                      write_application)
-from sidecar_routes import WAITING_COMPONENT
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -69,7 +68,7 @@ def test_two_applications_share_no_object_and_no_cluster(tmp_path):
     for name, objects in (("shop", shop), ("blog", blog)):
         sources = [next(iter(source.values()))["name"] for _, each in containers_of(objects)
                    for source in each.get("envFrom", [])]
-        assert len(sources) == 3 * len(KINDS) and all(source.startswith(f"{name}-") for source in sources)
+        assert len(sources) == 4 * len(KINDS) and all(source.startswith(f"{name}-") for source in sources)
 
 
 def test_two_copies_of_an_application_with_different_prefixes_stay_apart(tmp_path):
@@ -128,19 +127,21 @@ def key_references(objects):
             if entry["name"] == "SERF_AGENT_ENCRYPT_KEY"]
 
 
-@pytest.mark.parametrize("component, secret", [("app-sidecar", "shop-serf-sidecar-secrets"),
-                                               ("sidecar", "serf-sidecar-secrets")])
-def test_with_encryption_every_kind_of_pod_requires_its_key(tmp_path, component, secret):
-    components = [path.replace("app-sidecar", component) for path in (SIDECAR_COMPONENT, WAITING_COMPONENT)]
+@pytest.mark.parametrize("component, prefix", [("app-sidecar", "shop-"), ("sidecar", "")])
+def test_every_kind_of_pod_reads_the_key_s_secret_before_that_of_the_other_variables(tmp_path, component, prefix):
+    """A key among the other variables wins, so a Secret that a Helm release has left behind cannot replace it."""
+    components = [SIDECAR_COMPONENT.replace("app-sidecar", name) for name in (component, "sidecar-encryption")]
     resources = ["deployment.yaml", "serf.yaml"] if component == "app-sidecar" else ["deployment.yaml"]
     objects = built(write_application(tmp_path / "shop", "shop", of_every_kind("shop"), components=components,
                                       resources=resources))
-    assert key_references(objects) == [{"secretKeyRef": {"name": secret, "key": "SERF_AGENT_ENCRYPT_KEY"}}] * len(KINDS)
+    secrets = [[source["secretRef"]["name"] for source in each["envFrom"] if "secretRef" in source]
+               for _, each in containers_of(objects) if each["name"] == "serf"]
+    assert secrets == [[f"{prefix}serf-sidecar-key", f"{prefix}serf-sidecar-secrets"]] * len(KINDS)
 
 
-def test_with_encryption_the_library_chart_requires_the_same_key(tmp_path):
-    assert key_references(with_values(tmp_path, example_values("own-key")["cserf-sidecar"])) == [
-        {"secretKeyRef": {"name": "shop-serf-sidecar-secrets", "key": "SERF_AGENT_ENCRYPT_KEY"}}]
+def test_the_library_chart_names_the_same_secret(tmp_path):
+    assert key_references(parse(must("helm", "template", "shop", application_chart(tmp_path)))) == [
+        {"secretKeyRef": {"name": "shop-serf-sidecar-key", "key": "SERF_AGENT_ENCRYPT_KEY"}}]
 
 
 @pytest.mark.parametrize("helm", HELMS)
@@ -148,10 +149,10 @@ def test_a_subchart_gets_its_key_only_from_the_values_under_its_own_name(tmp_pat
     application_chart(tmp_path / "charts")
     (tmp_path / "Chart.yaml").write_text("apiVersion: v2\nname: site\nversion: 1.0.0\n", "utf-8")
     encryption = example_values("own-key")
-    (tmp_path / "values.yaml").write_text(json.dumps({"shop": encryption}), "utf-8")
-    assert len(key_references(parse(must(helm, "template", "my", tmp_path)))) == 1
-    (tmp_path / "values.yaml").write_text(json.dumps(encryption), "utf-8")
-    assert "no encryption key is generated" in tool(helm, "template", "my", tmp_path).stderr
+    for values, secret in (({"shop": encryption}, "shop-serf-sidecar-key"), (encryption, "my-serf-sidecar-key")):
+        (tmp_path / "values.yaml").write_text(json.dumps(values), "utf-8")
+        reference, = key_references(parse(must(helm, "template", "my", tmp_path)))
+        assert reference["secretKeyRef"]["name"] == secret
 
 
 def test_the_sidecar_fits_a_quota_and_starts_before_the_proxy_of_a_mesh(tmp_path):

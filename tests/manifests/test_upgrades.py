@@ -23,8 +23,11 @@ RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
                        r"StatefulSet/[^/]+/spec/(serviceName|podManagementPolicy|volumeClaimTemplates/\d+/(metadata|spec)/.*)|"
                        r"Service/[^/]+/spec/clusterIP|(Cluster)?RoleBinding/[^/]+/roleRef/.*|Secret/[^/]+/type")
-# These have been corrected since the last release.
-CORRECTED = ()
+# The fields whose paths contain one of these have been corrected or removed since the last release.
+CORRECTED = ("/env/SERF_AGENT_KEYRING_FILE/", "/volumes/keyring/", "/volumeMounts/keyring/",  # the copy is in /dev/shm
+             "/volumes/run/", "/volumeMounts/run/", "/env/SERF_AGENT_RPC_ADDR/", "/rotate/command/5",  # as is the socket
+             "/initContainers/serf/env/SERF_AGENT_TAG_DC/",  # SERF_ONLY_TAGS clears it
+             "/envFrom/2/secretRef/name", "/data/SERF_KEY_SECRET")  # the sidecar's key has a Secret of its own
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +51,7 @@ def flattened(text):
 def changed(then, now):
     """Returns the released fields that have another value now, with both values. A later release may add fields."""
     return {path: (value, now.get(path)) for path, value in then.items()
-            if path not in now or (value != now[path] and not path.endswith(CORRECTED))}
+            if (path not in now or value != now[path]) and not any(part in path for part in CORRECTED)}
 
 
 def rendered(chart, *words):

@@ -20,7 +20,7 @@ from alert_rules import pending_alerts
 from chart import CHART, DISABLED, FLAVORS
 from http_endpoints import Http
 from jobs import Job, Watches
-from kube_objects import HTTP_PORT, agent_of
+from kube_objects import HTTP_PORT, agent_of, mounts_of
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, require_tools
 from sidecar import KINDS, application_chart, user_workload, variables_of, write_application, write_kustomization
 
@@ -88,7 +88,7 @@ class Workload:
         root = self.cluster.directory / str(replica)
         if not self.has_volume:
             shutil.rmtree(root, ignore_errors=True)
-        for mount in {STATE_MOUNT, *(mount["mountPath"] for mount in self.container.get("volumeMounts", []))}:
+        for mount in {STATE_MOUNT, *(mount["mountPath"] for mount in mounts_of(self.container))}:
             (root / mount.lstrip("/")).mkdir(parents=True, exist_ok=True)
             variables = {name: re.sub(rf"(?<![\w/-]){mount}/", f"{root}{mount}/", value) for name, value in variables.items()}
         if source := variables.get("SERF_AGENT_KEYRING_SOURCE"):

@@ -11,8 +11,8 @@ from manifests import DIRECTORY, TOOLS, must, parse, problems
 CHART = DIRECTORY / "helm/serf"
 KEYRING = "encryption.keyringSecret=serf-keyring"
 DISABLED = "settings.encryption=disabled"
-# A chart that is only rendered needs a choice about the key. The first can be combined with a keyring, and the second with
-# any value of `settings`.
+# These render a chart without the default Secret. The first can be combined with a keyring, and the second with any value
+# of `settings`.
 CHOICE = "--set=settings.encryption=required"
 CHOICE_AS_VARIABLE = '--set-json=extraEnv=[{"name": "SERF_AGENT_ENCRYPTION", "value": "required"}]'
 TEMPLATE = ("template", "my", CHART, CHOICE)

@@ -32,6 +32,11 @@ def agent_of(objects, kind=None):
                 if container["name"] == "serf" and item["kind"] in ([kind] if kind else WORKLOADS))
 
 
+def mounts_of(container):
+    """The container's volume mounts, and the memory file system that the runtime gives each pod."""
+    return [*container.get("volumeMounts", []), {"name": "shm", "mountPath": "/dev/shm"}]
+
+
 def members_policy(objects):
     """The NetworkPolicy of the members, or None; that of the job lets it out to the API server."""
     return next((item for item in objects if item["kind"] == "NetworkPolicy"

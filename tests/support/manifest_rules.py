@@ -123,9 +123,9 @@ def check_exposure(objects, gossip=GOSSIP_PORT):
         assert service_of(objects, "-http")["spec"]["type"] == "ClusterIP"
 
 
-def check_policy(policy, port=GOSSIP_PORT):
+def check_policy(policy, port=GOSSIP_PORT, has_application=False):
     """Checks that ingress is limited to gossip from members and HTTP from allowed clients, and egress to gossip, DNS
-    and the API server."""
+    and, unless the pods have an application, the API server."""
     spec = policy["spec"]
     assert spec["policyTypes"] == ["Ingress", "Egress"]
     members = [{"podSelector": {"matchLabels": spec["podSelector"]["matchLabels"]}}]
@@ -133,7 +133,7 @@ def check_policy(policy, port=GOSSIP_PORT):
     assert told["to"] == members
     asked = {(entry["protocol"], entry["port"]) for rule in open_to_all for entry in rule["ports"]}
     names = {("TCP", 53), ("UDP", 53), ("TCP", 5353), ("UDP", 5353)}
-    assert asked == names | {("TCP", 443), ("TCP", 6443)}
+    assert asked == (names if has_application else names | {("TCP", 443), ("TCP", 6443)})
     gossip, http = spec["ingress"]
     assert gossip["from"] == members
     for rule in (gossip, told):
@@ -191,6 +191,10 @@ def with_token(pod):
             and mount["mountPath"] == "/var/run/secrets/kubernetes.io/serviceaccount"}
 
 
+def check_drain_needs_no_flag(pod):
+    assert not [volume["name"] for volume in pod.get("volumes", []) if "emptyDir" in volume]
+
+
 def check_rotation(objects, secret):
     job = next(item for item in objects if item["kind"] == "CronJob")
     name, spec = job["metadata"]["name"], job["spec"]
@@ -208,9 +212,8 @@ def check_rotation(objects, secret):
     assert rotate["command"][:2] == ["/app/serf", "rotate-key"]
     assert f"-secret={secret}" in rotate["command"]
     socket = settings(objects, "CronJob")["SERF_AGENT_RPC_ADDR"]
-    assert f"-rpc-addr={socket}" in rotate["command"] and socket.startswith("unix:/run/serf/")
-    assert {volume["name"] for volume in pod["volumes"] if volume.get("emptyDir", {}).get(
-        "medium") == "Memory"} >= {"run"}
+    assert f"-rpc-addr={socket}" in rotate["command"] and socket.startswith("unix:/dev/shm/")
+    check_drain_needs_no_flag(pod)
     check_rotating_member(objects, pod)
 
 

@@ -128,7 +128,7 @@ def services_of(objects):
 def variables_of(objects, fields=(), secrets=None):
     """The agent's environment as the kubelet computes it. `secrets` is {name: data}. By default, a sidecar's has KEY."""
     if secrets is None:
-        secrets = dict.fromkeys(("serf-sidecar-secrets", "shop-serf-sidecar-secrets"), KEY)
+        secrets = dict.fromkeys(("serf-sidecar-key", "shop-serf-sidecar-key"), KEY)
     fields = {"metadata.name": "shop-1", "metadata.namespace": "prod", **dict(fields)}
     for section in ("labels", "annotations"):
         fields.update({f"metadata.{section}['{key}']": value

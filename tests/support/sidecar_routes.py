@@ -4,16 +4,18 @@ import json
 import tempfile
 from pathlib import Path
 
-from agents import REPOSITORY
 from manifests import must, parse, pod_of
-from sidecar import (SIDECAR_COMPONENT, application_chart, example, example_text, example_values, recipe, shop_deployment,
+from sidecar import (SIDECAR_COMPONENT, application_chart, example, example_values, recipe, shop_deployment,
                      third_party_chart, write_application)
 
 REPLICAS = 3
 KEYRING, VARIABLE = "a keyring", "a variable"  # the two ways in which a key reaches the agent
-KEYRING_SECRET, VARIABLE_SECRET = "shop-serf-sidecar-keyring", "shop-serf-sidecar-secrets"
-ROTATION = REPOSITORY / "examples/sidecar-key-rotation.yaml"
-KEYRING_COMPONENT, WAITING_COMPONENT = (f"cserf/kubernetes/components/sidecar-{name}" for name in ("keyring", "encryption"))
+KEYRING_SECRET, VARIABLE_SECRET = "shop-serf-sidecar-keyring", "shop-serf-sidecar-key"
+KEYRING_COMPONENT, ROTATION_COMPONENT = (f"cserf/kubernetes/components/sidecar-{name}" for name in ("keyring", "key-rotation"))
+SHORT_WAITS = {"settle": "3s", "wait": "3s"}
+SHORT_WAITS_PATCH = {"target": {"kind": "CronJob"}, "patch": json.dumps([
+    {"op": "replace", "path": f"/spec/jobTemplate/spec/template/spec/containers/0/env/{index}/value", "value": value}
+    for index, value in enumerate(SHORT_WAITS.values())])}
 # {direction: (its component, its value under networkPolicy)}
 POLICIES = {"Ingress": ("sidecar-allow-ingress", "allowIngress"), "Egress": ("sidecar-allow-egress", "allowEgress")}
 
@@ -32,7 +34,7 @@ def replace_in(path, old, new):
 class Route:
     """The Deployment `shop` in the cluster `shop`. `key` is VARIABLE, KEYRING, or None to disable encryption. `allowed` has
     the directions in which a policy allows gossip. Each route can return its `objects`, and `deploy` them to a real namespace.
-    `add_rotation` adds the text of ROTATION in the way that its comment describes for the route."""
+    `add_rotation` adds the CronJob, with short waits, on the two routes that have one."""
 
     def __init__(self, directory, container=None, key=None, settings=(), allowed=()):
         self.directory = Path(tempfile.mkdtemp(dir=directory))
@@ -60,9 +62,8 @@ class Kustomize(Route):
             content.setdefault(field, []).extend(entries)
         path.write_text(json.dumps(content), "utf-8")
 
-    def add_rotation(self, text):
-        (self.path / ROTATION.name).write_text(text, "utf-8")
-        self.extend(resources=[ROTATION.name])
+    def add_rotation(self):
+        self.extend(components=[ROTATION_COMPONENT], patches=[SHORT_WAITS_PATCH])
 
     def use_host_network(self):
         """Makes the workload a DaemonSet with hostNetwork."""
@@ -109,8 +110,8 @@ class LibraryChart(Chart):
         for direction in allowed:
             self.values["cserf-sidecar"].setdefault("networkPolicy", {})[POLICIES[direction][1]] = True
 
-    def add_rotation(self, text):
-        (self.path / "templates" / ROTATION.name).write_text(text + example_text("sidecar/key-rotation.tpl"), "utf-8")
+    def add_rotation(self):
+        self.values["cserf-sidecar"].setdefault("encryption", {})["rotation"] = {"enabled": True, **SHORT_WAITS}
 
 
 class ThirdPartyChart(Chart):
@@ -135,14 +136,6 @@ class ThirdPartyChart(Chart):
             policy = example("third-party/helm/networkpolicy.yaml")
             policy["spec"]["policyTypes"] = [each for each in policy["spec"]["policyTypes"] if each in allowed]
             self.others.append(policy)
-
-    def add_rotation(self, text):
-        self.others += parse(text)
-        agent, = self.values["extraInitContainers"]
-        variables = [entry for entry in agent["env"] if entry["name"] != "SERF_AGENT_SERVICES"]
-        pod = pod_of(self.others[-1])
-        pod["metadata"] = {"labels": self.values["podLabels"]}
-        pod["spec"]["initContainers"] = [{**agent, "env": variables}]
 
 
 ROUTES = (Kustomize, LibraryChart, ThirdPartyChart)

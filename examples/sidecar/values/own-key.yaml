@@ -1,4 +1,4 @@
-# Takes the key from a Secret of yours instead of generating one, as you must with Argo CD or `helm template`.
+# Names the Secret with the key, so that the chart neither chooses nor generates one. It can have any name.
 cserf-sidecar:
   extraEnv:
-    - {name: SERF_AGENT_ENCRYPT_KEY, valueFrom: {secretKeyRef: {name: shop-serf-sidecar-secrets, key: SERF_AGENT_ENCRYPT_KEY}}}
+    - {name: SERF_AGENT_ENCRYPT_KEY, valueFrom: {secretKeyRef: {name: shop-serf-sidecar-key, key: SERF_AGENT_ENCRYPT_KEY}}}

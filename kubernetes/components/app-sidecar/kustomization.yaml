@@ -62,6 +62,7 @@ replacements:
           - spec.template.spec.initContainers.[name=serf].envFrom.0.configMapRef.name
           - spec.template.spec.initContainers.[name=serf].envFrom.1.configMapRef.name
           - spec.template.spec.initContainers.[name=serf].envFrom.2.secretRef.name
+          - spec.template.spec.initContainers.[name=serf].envFrom.3.secretRef.name
         options: *prefix
       - select: {kind: StatefulSet, labelSelector: cserf/sidecar=true}
         fieldPaths: *sources
@@ -80,10 +81,12 @@ replacements:
           - spec.jobTemplate.spec.template.spec.initContainers.[name=serf].envFrom.0.configMapRef.name
           - spec.jobTemplate.spec.template.spec.initContainers.[name=serf].envFrom.1.configMapRef.name
           - spec.jobTemplate.spec.template.spec.initContainers.[name=serf].envFrom.2.secretRef.name
+          - spec.jobTemplate.spec.template.spec.initContainers.[name=serf].envFrom.3.secretRef.name
         options: *prefix
       - select: {kind: Pod, labelSelector: cserf/sidecar=true}
         fieldPaths:
           - spec.initContainers.[name=serf].envFrom.0.configMapRef.name
           - spec.initContainers.[name=serf].envFrom.1.configMapRef.name
           - spec.initContainers.[name=serf].envFrom.2.secretRef.name
+          - spec.initContainers.[name=serf].envFrom.3.secretRef.name
         options: *prefix

@@ -79,7 +79,7 @@ spec:
                 - name: SERF_AGENT_HANDLER_DIR
                   value: ""
                 - name: SERF_AGENT_RPC_ADDR
-                  value: unix:/run/serf/rpc.sock
+                  value: unix:/dev/shm/rpc.sock
                 - name: SERF_AGENT_HTTP_ADDR
                   value: 127.0.0.1:7374
                 - name: SERF_HTTP_ADDR
@@ -87,7 +87,7 @@ spec:
                 - name: SERF_AGENT_KEYRING_SOURCE
                   value: /secret/keyring.json
                 - name: SERF_AGENT_KEYRING_FILE
-                  value: /keyring/keyring.json
+                  value: /dev/shm/keyring.json
                 # The members' application does not run in this pod.
                 - name: SERF_AGENT_SERVICES
                   value: ""
@@ -115,10 +115,6 @@ spec:
                 - name: serf-keyring
                   mountPath: /secret
                   readOnly: true
-                - name: serf-keyring-copy
-                  mountPath: /keyring
-                - name: run
-                  mountPath: /run/serf
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
@@ -140,10 +136,8 @@ spec:
                 - rotate-key
                 - -secret=serf-keyring
                 - -wait=10m
-                - -rpc-addr=unix:/run/serf/rpc.sock
+                - -rpc-addr=unix:/dev/shm/rpc.sock
               volumeMounts:
-                - name: run
-                  mountPath: /run/serf
                 - name: token
                   mountPath: /var/run/secrets/kubernetes.io/serviceaccount
                   readOnly: true
@@ -164,14 +158,6 @@ spec:
               secret:
                 secretName: serf-keyring
                 defaultMode: 0440
-            - name: serf-keyring-copy
-              emptyDir:
-                medium: Memory
-                sizeLimit: 1Mi
-            - name: run
-              emptyDir:
-                medium: Memory
-                sizeLimit: 1Mi
             # Mounted only in the rotate container.
             - name: token
               projected:

@@ -1,5 +1,5 @@
-# A NetworkPolicy that allows gossip to the other pods of the cluster, DNS and the API server. List it after
-# ../app-sidecar.
+# A NetworkPolicy that allows gossip to the other pods of the cluster, and DNS. List it after ../app-sidecar.
+# The API server needs a rule with your own addresses; see "Allow the API server" in docs/sidecar.md.
 #
 # Use it only if a policy already restricts the egress of every pod in the cluster. A pod that has no such policy would
 # lose all its other outgoing traffic.

@@ -11,10 +11,11 @@ spec:
       image: cserf:0.17.0
       imagePullPolicy: IfNotPresent
       restartPolicy: Always
-      # Later sources override earlier ones. The last two are yours to create, and the Secret has the key.
+      # Later sources override earlier ones. You create the Secret with the key, and the other two if you need them.
       envFrom:
         - configMapRef: {name: serf-sidecar-defaults}
         - configMapRef: {name: serf-sidecar-settings, optional: true}
+        - secretRef: {name: serf-sidecar-key, optional: true}
         - secretRef: {name: serf-sidecar-secrets, optional: true}
       env:
         - name: SERF_AGENT_NODE_NAME

@@ -17,6 +17,14 @@ patches:
       kind: Deployment
       metadata:
         name: serf
+  # The base's rule for the API server would give the application every private HTTPS service. To add one with your own
+  # addresses, see "Allow the API server" in docs/sidecar.md.
+  - target:
+      kind: NetworkPolicy
+      name: ^serf$
+    patch: |
+      - {op: test, path: /spec/egress/2/ports/0/port, value: 443}
+      - {op: remove, path: /spec/egress/2}
   # Port numbers, because Kubernetes before 1.33 does not resolve the named ports of a sidecar.
   - target:
       kind: Service

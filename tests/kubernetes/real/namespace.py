@@ -45,7 +45,7 @@ class Namespace:
 
     def create_sidecar_key(self, cluster=None):
         """The Secret of a sidecar. The component `sidecar` has no cluster name."""
-        self.must("create", "secret", "generic", f"{cluster}-serf-sidecar-secrets" if cluster else "serf-sidecar-secrets",
+        self.must("create", "secret", "generic", f"{cluster}-serf-sidecar-key" if cluster else "serf-sidecar-key",
                   f"--from-literal=SERF_AGENT_ENCRYPT_KEY={_new_key()}")
 
     def fetch(self, pod, path):

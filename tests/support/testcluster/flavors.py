@@ -19,8 +19,8 @@ DEPLOYMENT = "base/deployment.yaml"
 ROTATION = "components/key-rotation/cronjob.yaml"
 KEYRING_SECRET, KEYRING = "serf-keyring", "keyring.json"  # as docs/kubernetes.md has them made
 FIXED_KEYRING = '["T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s="]'
-SNAPSHOT_MOUNT, SECRET_MOUNT, COPY_MOUNT = "/var/lib/serf/", "/secret/", "/keyring/"
-SOCKET_MOUNT = "/run/serf"  # which the job's containers share
+SNAPSHOT_MOUNT, SECRET_MOUNT, COPY_MOUNT = "/var/lib/serf/", "/secret/", "/dev/shm/"
+SOCKET_MOUNT = "/dev/shm"  # which the job's containers share
 
 
 def _read(path):
