@@ -20,15 +20,15 @@ void readiness_on_members(struct readiness *readiness, const char *node_name,
             readiness->joined = true;
 }
 
-static bool has_joined(struct readiness *readiness, const struct lifecycle *lifecycle,
-                       const struct mdns *mdns)
+bool readiness_is_discovering(struct readiness *readiness, const struct lifecycle *lifecycle,
+                              const struct mdns *mdns)
 {
     /* The member list is ahead of the events, which are coalesced. */
     if (node_has_others(lifecycle->config.node))
         readiness->joined = true;
     else if (!readiness->joined && lifecycle->phase == AGENT_RUNNING)
         readiness->joined = is_first_member(&lifecycle->config, mdns);
-    return readiness->joined;
+    return !readiness->joined;
 }
 
 const char *readiness_check(struct readiness *readiness, const struct lifecycle *lifecycle,
@@ -37,14 +37,5 @@ const char *readiness_check(struct readiness *readiness, const struct lifecycle 
     const struct node *node = lifecycle->config.node;
     if (lifecycle->phase >= AGENT_LEAVING || serf_state(node_serf(node)) != SERF_ALIVE)
         return "leaving";
-    return has_joined(readiness, lifecycle, mdns) ? NULL : "not joined yet";
-}
-
-enum member_list_state readiness_member_list(struct readiness *readiness,
-                                             const struct lifecycle *lifecycle,
-                                             const struct mdns *mdns)
-{
-    return has_joined(readiness, lifecycle, mdns)
-               ? serf_member_list_state(node_serf(lifecycle->config.node))
-               : MEMBER_LIST_NOT_JOINED;
+    return readiness_is_discovering(readiness, lifecycle, mdns) ? "not joined yet" : NULL;
 }

@@ -9,7 +9,6 @@
 
 #include "lifecycle.h"
 #include "mdns.h"
-#include "member_list_state.h"
 
 /* Zero-initialize before use. */
 struct readiness {
@@ -26,10 +25,9 @@ void readiness_on_members(struct readiness *readiness, const char *node_name,
 const char *readiness_check(struct readiness *readiness, const struct lifecycle *lifecycle,
                             const struct mdns *mdns);
 
-/* Returns serf_member_list_state, once the discovery that the core does not see has ended: the joins
- * at startup, and mDNS. */
-enum member_list_state readiness_member_list(struct readiness *readiness,
-                                             const struct lifecycle *lifecycle,
-                                             const struct mdns *mdns);
+/* Returns whether the agent has yet to become ready. Its standing needs that, because the core sees
+ * neither the joins at startup nor mDNS. */
+bool readiness_is_discovering(struct readiness *readiness, const struct lifecycle *lifecycle,
+                              const struct mdns *mdns);
 
 #endif

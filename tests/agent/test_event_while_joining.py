@@ -13,7 +13,10 @@ HELD_EVENTS_MAX = 2048
 
 
 def joining_agent(cluster, seed_host):
-    return cluster.agent(OURS, "joining", f"-retry-join={seed_host}", "-retry-interval=1s")
+    """A new pod, whose seed nodes may only be late."""
+    agent = cluster.prepare(OURS, "joining", f"-retry-join={seed_host}", "-retry-interval=1s")
+    agent.variables = {"KUBERNETES_SERVICE_HOST": next_host(), "KUBERNETES_SERVICE_PORT": "443"}
+    return agent.start()
 
 
 def test_a_standalone_agent_accepts_an_event_silently(cluster):
@@ -45,6 +48,14 @@ def test_the_command_fails_if_the_agent_does_not_join_and_the_event_stays_queued
     cluster.agent(OURS, "seed", host=seed_host).wait_log("messageUserEventType: early")
 
 
+def test_a_machine_whose_seed_nodes_are_down_accepts_an_event_with_a_warning_and_sends_it_later(cluster):
+    seed_host = next_host()
+    agent = cluster.agent(OURS, "laptop", f"-retry-join={seed_host}", "-retry-interval=1s")
+    done = agent.run("event", "early")
+    assert done.returncode == 0 and "out of contact with its cluster" in done.stderr
+    cluster.agent(OURS, "seed", host=seed_host).wait_log("messageUserEventType: early")
+
+
 def test_an_agent_whose_peers_have_all_failed_accepts_an_event_with_a_warning(cluster):
     peer = cluster.agent(OURS, "peer", profile="local")
     agent = cluster.grow(OURS, "survivor", f"-retry-join={peer.address}", profile="local")
@@ -52,7 +63,7 @@ def test_an_agent_whose_peers_have_all_failed_accepts_an_event_with_a_warning(cl
     wait_until(lambda: agent.statuses()["peer"] == "failed", "the peer has failed")
     done = agent.run("event", "hello")
     assert done.returncode == 0 and "dispatched" in done.stdout
-    assert "cannot reach any other member" in done.stderr
+    assert "out of contact with its cluster" in done.stderr
     agent.terminate()
     assert agent.log_lines("1 user event is lost")
 

@@ -115,6 +115,45 @@ def test_trouble_ends_the_wait_of_serf_run_after_five_seconds(cluster, job, serf
     assert job.runners() == []
 
 
+def test_a_task_finishes_if_its_service_returns_within_five_seconds(cluster, job, serf_run):
+    agent = cluster.agent(OURS, None, "-tag=svc:web=80:passing")
+    command = serf_run(agent, "-delay=0", "-service=web")
+    stream = Api(agent).stand("report?service=web")
+    stream.next("start")
+    job.wait_runner([agent])
+    agent.cli("tags", "-set=svc:web=80:failing")
+    assert stream.next("stop")["timeout"] == 5
+    wait_until((job.directory / "stopping").exists, "the job is told to stop")
+    agent.cli("tags", "-set=svc:web=80:passing")
+    assert stream.next("stop")["timeout"] > 3500
+    for _ in range(2 * TASK_S):
+        stream.next("heartbeat")
+    assert job.runners() == [agent.name] and KILLED not in command.log()
+    stream.close()
+
+
+@pytest.mark.parametrize("reason, is_cut_short", [("disk swap", True), ("terminating", False)])
+def test_a_drain_of_the_service_hides_its_failure_only_if_it_is_for_a_restart(cluster, job, serf_run, reason, is_cut_short):
+    healthy = cluster.directory / "healthy"
+    healthy.touch()
+    check = {"command": f"test -e {healthy}", "interval": "200ms"}
+    agent = cluster.agent(OURS, config={"services": {"web": {"check": check}}})
+    command = serf_run(agent, "-delay=0", "-service=web")
+    stream = Api(agent).stand("report?service=web")
+    stream.next("start")
+    job.wait_runner([agent])
+    agent.cli("maint", "-enable", "-service=web", f"-reason={reason}")
+    assert stream.next("stop")["timeout"] == 3600
+    healthy.unlink()
+    if is_cut_short:
+        assert stream.next("stop")["timeout"] == 5
+        wait_log(command, KILLED)
+    else:
+        assert [stream.next()["event"] for _ in range(2 * TASK_S)] == ["heartbeat"] * 2 * TASK_S
+        assert job.runners() == [agent.name]
+    stream.close()
+
+
 def test_the_second_runner_of_a_shard_is_killed_after_five_seconds_when_two_sides_meet(cluster, job, serf_run):
     agents = [cluster.agent(OURS), cluster.agent(OURS)]
     commands = {agent: serf_run(agent, "-delay=0", "-sticky=false") for agent in agents}

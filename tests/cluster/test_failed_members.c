@@ -111,7 +111,8 @@ static struct network *start_with_m5_failed(void)
 static bool m1_has_peers(struct network *network)
 {
     (void)network;
-    return host_count(hosts[1], STATUS_ALIVE) == 4 && !serf_knows_only_gossip(hosts[1]->serf) &&
+    return host_count(hosts[1], STATUS_ALIVE) == 4 &&
+           !serf_standing_facts(hosts[1]->serf).knows_only_gossip &&
            !serf_awaits_failed_members(hosts[1]->serf);
 }
 

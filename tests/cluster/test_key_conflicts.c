@@ -62,14 +62,14 @@ static void start_cluster(uint32_t last, const char *key)
 }
 
 /* `expected` has a character for each host: N for a refused newcomer, L for a member that is locked
- * out, and otherwise a dot. */
+ * out, 1 for one that only a single lost peer refuses, and otherwise a dot. */
 static void assert_conflicts_for(uint32_t seconds, const char *expected)
 {
     for (uint32_t second = 0; second < seconds; second++) {
         char found[PODS_MAX + 1] = "";
         for (uint32_t i = 0; expected[i]; i++) {
             const struct serf *serf = network->hosts[i].serf;
-            found[i] = ".NL"[serf ? serf_key_conflict(serf, &(uint64_t){}) : KEY_CONFLICT_NONE];
+            found[i] = ".N1L"[serf ? serf_standing_facts(serf).key_conflict : KEY_CONFLICT_NONE];
         }
         assert_string_equal(found, expected);
         network_run(network, SECONDS(1));
@@ -149,6 +149,44 @@ TEST_F(a_label_that_is_not_sent_proves_nothing, begin, end)
     assert_conflicts_for(120, "....");
 }
 
+/* --- a stale seed node --- */
+
+TEST_F(a_new_member_that_joins_an_established_one_does_not_yield_to_a_stale_seed, begin, end)
+{
+    start_cluster(0, new_key);
+    start(1, 1, old_key);
+    network_run(network, SECONDS(10));
+    start(2, 2, new_key);
+    network_run(network, SECONDS(2));
+    assert_conflicts_for(60, ".N.");
+}
+
+TEST_F(a_new_member_that_joins_the_stale_seed_yields_to_the_others, begin, end)
+{
+    start_cluster(0, old_key);
+    network_cut(network, &network->hosts[0], &(struct host){.number = 1}, true, true);
+    network_cut(network, &network->hosts[0], &(struct host){.number = 2}, true, true);
+    start(1, 2, new_key);
+    network_run(network, SECONDS(60));
+    network_heal(network);
+    start(3, 3, old_key);
+    network_run(network, SECONDS(5));
+    assert_conflicts_for(60, "...N");
+}
+
+TEST_F(a_newcomer_whose_seeds_are_silent_at_first_still_yields_to_them, begin, end)
+{
+    start_cluster(1, old_key);
+    for (uint32_t old = 0; old < 2; old++)
+        network->links[2][old].connects_lost = true;
+    start(2, 2, new_key);
+    network_run(network, SECONDS(30));
+    network_heal(network);
+    start(3, 3, new_key);
+    network_run(network, SECONDS(5));
+    assert_conflicts_for(60, "..NN");
+}
+
 /* Replaces one pod at a time, as each of the steps that encrypt or label a running cluster does. */
 static void roll_without_conflict(const char *key)
 {
@@ -209,12 +247,12 @@ static void finish_rotation_and_heal(void)
     network_run(network, SECONDS(35));
 }
 
-TEST_F(of_two_members_the_one_that_missed_the_rotation_is_locked_out_until_it_restarts, begin, end)
+TEST_F(of_two_members_the_one_that_missed_the_rotation_is_refused_until_it_restarts, begin, end)
 {
     start_cluster(1, old_key);
     cut_off(1, 1);
     finish_rotation_and_heal();
-    assert_conflicts_for(300, ".L");
+    assert_conflicts_for(300, ".1");
     network_kill(network, &network->hosts[1]);
     start(1, 1, new_key);
     assert_conflicts_for(60, "..");
@@ -257,6 +295,18 @@ TEST_F(a_member_that_restarts_with_a_wrong_key_does_not_lock_the_majority_out, b
     start(2, 2, new_key);
     network_run(network, SECONDS(1));
     assert_conflicts_for(600, "..N");
+}
+
+TEST_F(the_only_peer_that_restarts_with_a_wrong_key_does_not_lock_the_survivor_out, begin, end)
+{
+    start_cluster(1, old_key);
+    network_kill(network, &network->hosts[1]);
+    network_run(network, SECONDS(60));
+    start(1, 1, new_key);
+    network_run(network, SECONDS(10));
+    assert_conflicts_for(600, "1N");
+    const struct standing_facts facts = serf_standing_facts(network->hosts[0].serf);
+    assert_int_equal(standing_of(&facts).kind, STANDING_ALONE);
 }
 
 TEST_F(the_survivor_of_two_is_not_locked_out_by_a_replacement_with_a_stale_key, begin, end)

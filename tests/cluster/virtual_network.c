@@ -298,12 +298,13 @@ static void open_stream(struct network *network, struct host *from, const struct
     struct host *to = host_at(network, &effect->open.to);
     if (network->look_at_open)
         network->look_at_open(network->open_context, from, &effect->open.to);
-    if (to && (network->links[from->number][to->number].streams_lost ||
-               network->links[from->number][to->number].connects_lost))
+    const struct link_rule *link = to ? &network->links[from->number][to->number] : NULL;
+    bool is_blocked = link && (link->streams_lost || link->connects_lost);
+    if (is_blocked && !link->rejects)
         return; /* nothing comes back: the core's own deadline ends it */
     struct network_event event = {
         .time = arrival(network), .from = from->endpoint, .number = effect->open.stream};
-    if (!to) {
+    if (!to || is_blocked) {
         char where[ENDPOINT_TEXT_SIZE], text[128];
         snprintf(text, sizeof text, "dial tcp %s: connect: connection refused",
                  endpoint_text(&effect->open.to, where));

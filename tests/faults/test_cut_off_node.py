@@ -1,5 +1,6 @@
 """On Kubernetes, a node that is cut off runs no job, with no setting. tests/unit/agent/jobs has the rules."""
 
+import json
 import subprocess
 import sys
 import time
@@ -55,6 +56,10 @@ def site(cluster, api_server):
     assert [job.overlaps() for job in jobs] == [[], []]
 
 
+def list_state(pod):
+    return json.loads(pod.cli("info", "-format=json"))["agent"].get("member_list", "usable")
+
+
 def test_the_jobs_of_a_node_that_is_cut_off_stop_before_they_start_elsewhere(cluster, api_server, site):
     *on_the_node, connected = site.pods
     cluster.network.cut_both_ways(on_the_node, [connected, api_server])
@@ -62,6 +67,7 @@ def test_the_jobs_of_a_node_that_is_cut_off_stop_before_they_start_elsewhere(clu
         job.wait_runner([connected], timeout_after(FAILOVER_S))
     assert on_the_node[0].log_lines('Job "scheduler" is stopping: this node is cut off')
     assert site.log().count("not a candidate: this node is cut off") == len(on_the_node)
+    assert [list_state(pod) for pod in on_the_node] == ["isolated"] * 2
     from_cron = on_the_node[1].run("run", "-if-owner", "report", "--", "true")
     assert from_cron.returncode == 1 and "this node is cut off" in from_cron.stderr
 

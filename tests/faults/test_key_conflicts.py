@@ -57,6 +57,9 @@ def test_pods_with_another_key_start_the_jobs_only_when_the_old_pods_are_gone(cl
     for pod in new:
         assert pod.log_lines("Running no jobs, because other members of this cluster use another encryption key")
         assert probe_liveness(pod).returncode == 0
+        assert "member_list = isolated" in pod.cli("info")
+        assert pod.run("status", "-check").stdout.startswith("This agent runs no jobs, because other members of this cluster use")
+        assert "Start a candidate" not in pod.run("status").stdout
         assert "another encryption key" in pod.run("run", "-if-owner", "report", "--", "true").stderr
 
     old[0].leave()

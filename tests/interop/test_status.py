@@ -240,7 +240,7 @@ def test_arrows_move_to_a_member_and_enter_shows_it(cluster):
 
 def test_a_short_terminal_shows_the_first_lines(cluster):
     terminal = Terminal(cluster.agent(OURS, "web-1", profile="local"), rows=3)
-    terminal.wait(r"^(Not known yet.*|1 member is alive)\nAgent .*\nMembers .*$")
+    terminal.wait(r"^(Not known yet.*|This agent is alone.*|1 member is alive)\nAgent .*\nMembers .*$")
     assert terminal.quit() == 0
 
 

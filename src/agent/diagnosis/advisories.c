@@ -129,6 +129,16 @@ static void write_job_warnings(struct output *output, struct text_map warnings)
     end_section(&section);
 }
 
+static void write_unreachable_api_server(struct output *output, const char *address)
+{
+    struct section section = {.output = output, .key = "unreachable_api_server"};
+    if (!address)
+        return;
+    json_write_text(begin_entry(&section), address);
+    end_entry(&section);
+    end_section(&section);
+}
+
 static void write_mixed_versions(struct output *output, const struct service_census *census)
 {
     struct section section = {.output = output, .key = "mixed_versions"};
@@ -195,6 +205,7 @@ size_t advisories_write_json(const struct serf *serf, const struct local_health 
     write_releases(&output, local, "outdated", is_outdated);
     write_releases(&output, local, "full_tags", lacks_space);
     write_job_warnings(&output, local->job_warnings);
+    write_unreachable_api_server(&output, local->unreachable_api_server);
     /* These come last, because every member can report them. */
     write_mixed_versions(&output, census);
     write_catch_up_warnings(&output, census);

@@ -29,6 +29,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_failures(input, findings);
     if (!keys_first)
         find_key_mismatches(input, findings);
+    find_separation(input, findings);
     find_label_mismatches(input, findings);
     find_failed_join(input, findings);
     find_refusing_seeds(input, findings);
@@ -45,6 +46,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_job_problems(input, findings);
     find_local_problems(input, findings);
     find_cron_failures(input, findings);
+    blame_separation(input, findings);
     blame_wrong_address(input, findings);
     blame_descriptor_limit(findings);
 }

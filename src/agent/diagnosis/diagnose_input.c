@@ -49,3 +49,12 @@ struct member_view member_at_address(const struct serf *serf, const struct endpo
     }
     return found;
 }
+
+bool diagnose_lacks_cluster(const struct diagnose_input *input)
+{
+    const struct standing standing = input->local.standing;
+    struct serf_stats stats;
+    serf_stats(input->serf, &stats);
+    return stats.members <= 1 &&
+           (standing.kind == STANDING_JOINING || standing.reason == STANDING_LOST_PEERS);
+}

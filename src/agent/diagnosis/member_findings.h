@@ -8,6 +8,12 @@
 /* Appends a finding if this agent is meant to be part of a cluster, but has not joined. */
 void find_failed_join(const struct diagnose_input *input, struct findings *findings);
 
+/* Appends a finding if this agent is apart from its cluster. Call it after find_failures. */
+void find_separation(const struct diagnose_input *input, struct findings *findings);
+
+/* Gives the findings about jobs the fix for that. */
+void blame_separation(const struct diagnose_input *input, struct findings *findings);
+
 /* Call it after find_failed_join, whose finding already names the seed nodes of a lone agent. */
 void find_refusing_seeds(const struct diagnose_input *input, struct findings *findings);
 

@@ -15,9 +15,9 @@ enum { TEXT_SIZE_MAX = 8192 };
 /* Returns why the member list may be incomplete, or NULL. */
 static const char *doubt_about_members(const struct diagnose_input *input)
 {
-    if (input->local.not_joined || input->may_be_found)
+    if (diagnose_lacks_cluster(input) || input->may_be_found)
         return "This agent has just started, and has met no other member";
-    if (serf_knows_only_gossip(input->serf) || serf_awaits_failed_members(input->serf))
+    if (input->local.standing.kind == STANDING_JOINING || serf_awaits_failed_members(input->serf))
         return "This agent is still learning about the other members";
     return NULL;
 }
@@ -42,7 +42,9 @@ static void judge_members(struct verdict *verdict, const struct diagnose_input *
     uint32_t failed = stats.failed - replaced;
     uint64_t unreachable = serf_swim_metrics(input->serf)->unreachable;
     const char *doubt = doubt_about_members(input);
-    if (alive == 1)
+    if (input->local.standing.reason == STANDING_FIRST)
+        buffer_append_text(text, "This agent is alone: it has met no other member");
+    else if (alive == 1)
         buffer_append_text(text, "1 member is alive");
     else
         buffer_printf(text, "All %u members are alive", alive);
@@ -74,6 +76,8 @@ struct verdict verdict_of(const struct diagnose_input *input, const struct findi
     enum status_level worst = findings_any_urgent(findings) ? LEVEL_URGENT : LEVEL_WARNING;
     if (findings->count > 0 && worst > verdict.level)
         verdict.level = worst;
+    verdict.is_alone =
+        verdict.level == LEVEL_HEALTHY && input->local.standing.reason == STANDING_FIRST;
     struct span summary = utf8_prefix(buffer_span(&text), sizeof verdict.summary - 1);
     snprintf(verdict.summary, sizeof verdict.summary, "%.*s", SPAN_PRINT(summary));
     return verdict;

@@ -17,6 +17,8 @@ struct verdict {
     enum status_level level;
     /* The level of a service or job that has no problem of its own: healthy, or else unknown. */
     enum status_level best;
+    /* It is healthy, but has met no member. Only the operator knows whether that is intended. */
+    bool is_alone;
     char summary[VERDICT_SUMMARY_SIZE]; /* the headline if there is no finding */
 };
 

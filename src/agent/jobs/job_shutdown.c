@@ -6,8 +6,7 @@
 
 #include "serf_message.h"
 
-/* `serf run` has this long to show that it is stopping. One with -stop-timeout never does, and
- * neither does one of the last release. */
+/* `serf run` has this long to show that it is stopping. One with -stop-timeout never does. */
 #define NOTICE_NS (3 * RUNNER_HEARTBEAT_NS)
 #define POLL_NS   (100 * NANOSECONDS_PER_MS)
 

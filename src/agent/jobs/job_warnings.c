@@ -47,7 +47,7 @@ static void explain_vacancy(const struct local_job *job, enum job_reason reason,
 static void follow_vacancy(struct local_job *job, enum job_reason reason, uint64_t now)
 {
     struct job_warnings *warnings = &job->warnings;
-    if (is_attended(job) || !job_is_standing(job, now))
+    if (is_attended(job) || !job_is_candidate(job, now))
         warnings->vacant_since = 0;
     else if (warnings->vacant_since == 0)
         warnings->vacant_since = now;

@@ -12,15 +12,13 @@
 #ifndef JOBS_LOCAL_JOBS_H
 #define JOBS_LOCAL_JOBS_H
 
-#include "job_reasons.h"
+#include "job_verdict.h"
 #include "serf.h"
 #include "text_map.h"
 
 enum {
     LOCAL_JOBS_MAX = 256, /* as many as the core has lease rounds */
     JOB_KEY_SIZE_MAX = 128,
-    JOB_CALLS_MAX = 4, /* at a time; see `call` in the driver */
-    JOB_CALL_WITNESS = 0,
 };
 
 struct local_jobs;
@@ -32,7 +30,7 @@ struct job_notice {
     enum job_notice_kind {
         JOB_NOTICE_STANDBY,
         JOB_NOTICE_START,
-        JOB_NOTICE_STOP,
+        JOB_NOTICE_STOP,      /* again whenever the time to stop changes */
         JOB_NOTICE_HEARTBEAT, /* from the start until the runner closes */
         JOB_NOTICE_NO_SPACE,  /* the tags are full; this can only be the first notice */
         JOB_NOTICE_DISCONNECT,
@@ -43,12 +41,11 @@ struct job_notice {
     uint64_t run;           /* for START: identifies the run to local_jobs_report_failure */
 };
 
-enum job_tag_result { JOB_TAG_SET, JOB_TAG_NO_SPACE, JOB_TAG_TAKEN };
-
-/* No callback may call into this module, except as `request_lease` and `call` say. */
+/* No callback may call into this module, except as `request_lease` says. */
 struct local_jobs_driver {
     void *context;
-    enum member_list_state (*member_list)(void *context);
+    struct standing (*standing)(void *context);
+    bool (*hides_failure)(void *context, struct span service); /* see HIDDEN_FAILURES_SECTION */
     void (*notify)(void *client, const struct job_notice *notice);
     /* Sets a tag, or removes it if `value` is NULL. With `is_new`, it fails if another client holds
      * the key. `publish_tags` follows each batch of changes, and passes them to the core. */
@@ -57,10 +54,6 @@ struct local_jobs_driver {
     /* Starts serf_lease. The result goes to local_job_lease_done, now or later. */
     void (*request_lease)(void *context, struct local_job *job,
                           const struct lease_request *request);
-    /* NULL outside Kubernetes (cut_off.h). Connects to a member's gossip port, or to the API server
-     * if `number` is JOB_CALL_WITNESS. That replaces any earlier call with this number. A success
-     * within CUT_OFF_ROUND_NS goes to local_jobs_call_accepted, now or later. */
-    void (*call)(void *context, size_t number, const struct endpoint *member);
     void (*log)(void *context, enum log_level level, const char *text);
 };
 
@@ -97,14 +90,12 @@ bool local_jobs_report_failure(struct local_jobs *jobs, uint64_t run, struct spa
 
 /* --- the agent --- */
 
-/* Call whenever the core has settled. It makes no callback but `member_list`, and takes constant
- * time if no member has changed. */
+/* Call whenever the core has settled, or the standing has changed. It makes no callback but `standing`,
+ * and takes constant time if no member has changed. */
 void local_jobs_follow_members(struct local_jobs *jobs, uint64_t now);
 
 /* Takes the end of a lease's command. `result` counts only if the command is `ok`. */
 void local_job_lease_done(struct local_job *job, bool ok, enum lease_result result, uint64_t now);
-
-void local_jobs_call_accepted(struct local_jobs *jobs, size_t number);
 
 /* Returns when the next step is due, or UINT64_MAX. Any other call can make that sooner. */
 uint64_t local_jobs_next_step(const struct local_jobs *jobs);
@@ -119,8 +110,7 @@ void local_jobs_set_shutdown(struct local_jobs *jobs, bool is_shutting_down, uin
  * timeout or SHUTDOWN_STOP_MAX_NS, plus ELECTION_MARGIN_NS and HANDOVER_MAX_NS. */
 bool local_jobs_are_handed_over(const struct local_jobs *jobs, uint64_t now);
 
-/* Returns the value of JOBS_HALTED_KEY, which is a static string, or NULL if jobs may run. */
-const char *local_jobs_halted(const struct local_jobs *jobs);
+bool local_jobs_are_shutting_down(const struct local_jobs *jobs);
 
 /* See lost_claims_list_missing. */
 bool local_jobs_list_missing_runners(const struct local_jobs *jobs, struct text_map *waits,

@@ -25,7 +25,7 @@ struct local_turns {
     struct diagnosis *diagnosis;
 
     void *context;
-    bool (*has_usable_list)(void *context);
+    struct standing (*standing)(void *context);
     /* Returns how specifically the clients of RPC and of the HTTP API have selected a query. */
     enum event_interest (*interest_of_clients)(void *context, const struct event_key *key);
     /* Logs the query of a turn, and sends it to those clients. */

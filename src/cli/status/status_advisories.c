@@ -2,6 +2,7 @@
  * missing or have the wrong type. */
 #include "status_advisories.h"
 
+#include "job_tags.h"
 #include "json_tree.h"
 #include "merged_findings.h"
 #include "status_findings.h"
@@ -176,6 +177,12 @@ static void write_job_warning(const struct group *group, struct styled_text *tex
     styled_put(text, STYLE_PLAIN, text_of(json_array_get(group->entries, 0), "detail"));
 }
 
+static void write_api_server(const struct group *group, struct styled_text *text)
+{
+    write_reporters(group, text);
+    styled_printf(text, STYLE_WARNING, ": " UNREACHABLE_API_SERVER_FORMAT, group->subject);
+}
+
 static const struct advisory_kind {
     const char *key;                             /* of the array in a report */
     struct span (*subject)(const json_t *entry); /* a C string; empty if it is of another kind */
@@ -196,6 +203,7 @@ static const struct advisory_kind {
     {"outdated", name_of, "Outdated", write_outdated_service, OUTDATED_FIX},
     {"full_tags", name_of, "Full tags", write_unpublished_service, FULL_TAGS_FIX},
     {"job_warnings", job_of, "Job", write_job_warning, NULL},
+    {"unreachable_api_server", name_of, "API server", write_api_server, NULL},
 };
 
 /* --- merging --- */

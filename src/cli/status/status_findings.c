@@ -101,7 +101,7 @@ static void write_summary(const struct status_report *report, struct styled_text
     }
     if (report->level == LEVEL_UNKNOWN)
         styled_put(text, STYLE_PLAIN, span_text("Not known yet. "));
-    styled_put(text, status_level_style(report->level),
+    styled_put(text, report->is_alone ? STYLE_PLAIN : status_level_style(report->level),
                span_text(json_string_value(report->summary)));
     styled_end_line(text);
 }

@@ -160,6 +160,7 @@ void status_write_json(const struct status_report *report, const struct status_c
     write_unless_empty(&json, "full_tags", report->full_tags);
     write_unless_empty(&json, "catch_up_warnings", report->catch_up_warnings);
     write_unless_empty(&json, "job_warnings", report->job_warnings);
+    write_unless_empty(&json, "unreachable_api_server", report->unreachable_api_server);
     json_field_text(&json, "level", status_level_name(report->level));
     json_key(&json, "summary");
     json_write_tree(&json, report->summary, JSON_KEYS_AS_PARSED);

@@ -30,6 +30,7 @@ struct status_report {
     struct buffer stats;                   /* the response that the sections point into */
     bool is_cserf;                         /* the agent is cserf and reports every field */
     enum status_level level;
+    bool is_alone; /* it is healthy, but has met no member */
     json_t
         *summary; /* owned string: the headline if there is no finding; NULL with HashiCorp Serf */
     json_t *findings;         /* owned array, most urgent first; NULL if the agent reports none */
@@ -39,6 +40,7 @@ struct status_report {
     json_t *verdicts; /* the agent's array "unreachable" */
     json_t *misplaced_listeners, *awaiting_restart, *expiring_certificates;
     json_t *mixed_versions, *outdated, *full_tags, *catch_up_warnings, *job_warnings;
+    json_t *unreachable_api_server;
 };
 
 /* The result of listing the keys of all members. It is valid until the client's next call. */

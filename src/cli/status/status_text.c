@@ -1,6 +1,7 @@
 /* Writes the summary and the problem lists of `serf status`. */
 #include "status_text.h"
 
+#include "job_tags.h"
 #include "cluster_keys.h"
 #include "members_output.h"
 #include "plural.h"
@@ -260,6 +261,13 @@ static void write_job_warning(const json_t *warning, struct styled_text *text)
     styled_end_line(text);
 }
 
+static void write_api_server(const json_t *address, struct styled_text *text)
+{
+    styled_printf(text, STYLE_WARNING, "  " UNREACHABLE_API_SERVER_FORMAT,
+                  json_is_string(address) ? json_string_value(address) : "");
+    styled_end_line(text);
+}
+
 static void write_section(const char *title, const json_t *items,
                           void (*write_item)(const json_t *, struct styled_text *),
                           struct styled_text *text)
@@ -298,6 +306,7 @@ void status_write_problems(const struct status_report *report, const struct stat
     write_section("Jobs", report->jobs, write_job, text);
     write_section("Cron jobs", report->cron_jobs, write_cron_job, text);
     write_section("Job warnings", report->job_warnings, write_job_warning, text);
+    write_section("API server", report->unreachable_api_server, write_api_server, text);
     write_list(report, context->now, "Failed members", status_has_failed, text);
     write_list(report, context->now, "Unreachable members", status_is_unreachable, text);
     write_list(report, context->now, "Flapping members", status_is_flapping, text);

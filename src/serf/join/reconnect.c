@@ -7,8 +7,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* A probe is cheap, so the sweep moves on after this time without waiting for the answer. */
-static const uint64_t sweep_spacing = 100 * NANOSECONDS_PER_MS;
 static const uint64_t rejoin_dial_timeout = 2 * NANOSECONDS_PER_S;
 
 static const struct identity_probe_schedule probe_schedule = {
@@ -153,7 +151,8 @@ void reconnect_rejoin_timer(struct serf *serf)
         return;
     }
     const struct snapshot_peer *peer = &known->peers[known->next];
-    timer_set(&serf->core.timers, &serf->reconnect.rejoin_timer, serf->core.now + sweep_spacing);
+    timer_set(&serf->core.timers, &serf->reconnect.rejoin_timer,
+              serf->core.now + REJOIN_SPACING_NS);
     if (!start_probe(serf, atom_span(peer->name), &peer->endpoint, PROBE_FOR_REJOIN))
         return; /* the timer tries the same peer again */
     char address[ENDPOINT_TEXT_SIZE];

@@ -27,11 +27,15 @@
 
 #include "number_map.h"
 #include "snapshot.h"
+#include "time_units.h"
 #include "timer_heap.h"
 
 struct serf;
 
 enum { RECONNECT_PROBES_MAX = 32 };
+
+/* A probe is cheap, so the sweep moves on after this time without waiting for the answer. */
+#define REJOIN_SPACING_NS (100 * NANOSECONDS_PER_MS)
 
 struct reconnect {
     struct timer timer;           /* fires every reconnect_interval */

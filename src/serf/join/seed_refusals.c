@@ -40,11 +40,13 @@ static bool has_only_other_key(const struct serf *serf, const struct contact *co
     return contact->key_differs && config->label.size > 0 && config->label_mode != LABEL_ACCEPT;
 }
 
-static void note_refusal(struct serf *serf, const struct contact *contact)
+static void note_refusal(struct serf *serf, const struct join *join, const struct contact *contact)
 {
     const struct endpoint *address = &contact->endpoint;
     uint64_t time = contact->rejected_at;
     bool has_other_key = has_only_other_key(serf, contact);
+    bool may_be_balanced =
+        serf->retry_join.may_be_balanced && !join->entries[contact->entry].lists_members;
     struct seed_refusals *refusals = &serf->retry_join.refusing;
     for (uint32_t i = 0; i < refusals->count; i++) {
         struct seed_refusal *entry = &refusals->entries[i];
@@ -60,7 +62,7 @@ static void note_refusal(struct serf *serf, const struct contact *contact)
                  ENDPOINT_TEXT(address), REFUSING_SEEDS_MAX);
     else if (has_other_key || !seed_refusals_has_met(serf, address))
         refusals->entries[refusals->count++] =
-            (struct seed_refusal){*address, time, time, has_other_key};
+            (struct seed_refusal){*address, time, time, has_other_key, may_be_balanced};
 }
 
 void seed_refusals_join_ended(struct serf *serf, const struct join *join)
@@ -74,7 +76,7 @@ void seed_refusals_join_ended(struct serf *serf, const struct join *join)
     refusals->count = kept;
     for (uint32_t i = 0; i < join->contact_count; i++)
         if (join->contacts[i].rejected_at > 0)
-            note_refusal(serf, &join->contacts[i]);
+            note_refusal(serf, join, &join->contacts[i]);
 }
 
 bool seed_refusals_any_unconfirmed(const struct seed_refusals *refusals)

@@ -21,6 +21,7 @@ struct seed_refusal {
     struct endpoint address;
     uint64_t first, last; /* the times of an unbroken series of refusals */
     bool has_other_key;   /* it accepts our label; key_conflict.h needs even a known address then */
+    bool may_be_balanced; /* it may lead to an agent that has another address too */
 };
 
 /* Zero-initialize before use. */

@@ -422,10 +422,9 @@ void api_server_resume_jobs(struct api_server *server)
     (void)server;
 }
 
-const char *api_server_jobs_halted(const struct api_server *server)
+bool api_server_is_stopping_jobs(const struct api_server *)
 {
-    (void)server;
-    return NULL;
+    return false;
 }
 
 bool api_server_list_missing_runners(const struct api_server *server, struct text_map *waits)
@@ -591,13 +590,6 @@ bool serf_awaits_failed_members(const struct serf *serf)
     return false;
 }
 
-enum key_conflict serf_key_conflict(const struct serf *serf, uint64_t *since)
-{
-    (void)serf;
-    *since = 0;
-    return KEY_CONFLICT_NONE;
-}
-
 void serf_mark_covered(struct serf *serf, struct span name)
 {
     (void)serf, (void)name;
@@ -626,10 +618,9 @@ void serf_query_cancel(struct serf *serf, uint32_t query)
     (void)serf, (void)query;
 }
 
-bool serf_knows_only_gossip(const struct serf *serf)
+struct standing_facts serf_standing_facts(const struct serf *)
 {
-    (void)serf;
-    return false;
+    return (struct standing_facts){};
 }
 
 bool serf_found_only_self(const struct serf *serf)

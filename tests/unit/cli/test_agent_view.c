@@ -3,6 +3,8 @@
 
 #include "unit_test.h"
 
+static const struct standing connected = {STANDING_CONNECTED, STANDING_HAS_PEERS};
+
 /* Assesses a list with the agent's own member and, unless `peer_status` is NULL, one other. */
 static enum member_list_state assess(struct agent_view *view, const char *peer_status, uint64_t now)
 {
@@ -18,19 +20,19 @@ static enum member_list_state assess(struct agent_view *view, const char *peer_s
 
 TEST(an_agent_is_isolated_if_its_peers_have_failed_but_not_if_they_have_left)
 {
-    struct agent_view view = {.reconnected = true};
+    struct agent_view view = {.reported = connected, .reconnected = true};
     assert_int_equal(assess(&view, NULL, 0), MEMBER_LIST_USABLE);
     assert_int_equal(assess(&view, "failed", 0), MEMBER_LIST_ISOLATED);
     assert_int_equal(assess(&view, "left", 0), MEMBER_LIST_USABLE);
     assert_int_equal(assess(&view, "alive", 0), MEMBER_LIST_USABLE);
     assert_int_equal(assess(&view, NULL, 0), MEMBER_LIST_USABLE); /* pruned */
-    view.reported = MEMBER_LIST_NOT_JOINED;
+    view.reported = (struct standing){STANDING_JOINING, STANDING_SEEKING};
     assert_int_equal(assess(&view, NULL, 0), MEMBER_LIST_NOT_JOINED);
 }
 
 TEST(an_agent_that_restarts_without_its_peers_has_not_joined_and_later_is_isolated)
 {
-    struct agent_view view = {};
+    struct agent_view view = {.reported = connected};
     assess(&view, "alive", 0);
     view.reconnected = true;
     assert_int_equal(assess(&view, NULL, AGENT_VIEW_REJOIN_NS - 1), MEMBER_LIST_NOT_JOINED);

@@ -33,8 +33,10 @@ static enum election_result vote(struct election *election, uint64_t now, const 
          .is_alive = is_alive,
          .is_selected = true},
     };
-    const struct election_input input = {
-        .state = list_state, .alive = is_alive ? 2 : 1, .eligible = true, .has_lease = has_lease};
+    const struct election_input input = {.standing = standing_from_stats(list_state, SPAN_EMPTY),
+                                         .alive = is_alive ? 2 : 1,
+                                         .eligible = true,
+                                         .has_lease = has_lease};
     if (list_state != MEMBER_LIST_NOT_JOINED)
         election_observe(election, &(struct election_view){span_text("b"), members, 2}, now);
     return election_decide(election, &input, now);
@@ -164,7 +166,10 @@ static enum election_result yield_to(struct election *election, const char *succ
         {span_text("a"), span_text(*successor == 'a' ? "running:5" : "stopped"), true, true},
         {span_text("c"), span_text(*successor == 'c' ? "running:5" : "stopped"), true, true},
     };
-    const struct election_input input = {.alive = 3, .eligible = true, .is_running = true};
+    const struct election_input input = {.standing = {STANDING_CONNECTED, STANDING_HAS_PEERS},
+                                         .alive = 3,
+                                         .eligible = true,
+                                         .is_running = true};
     election_observe(election, &(struct election_view){span_text("b"), members, 3}, now);
     return election_decide(election, &input, now);
 }

@@ -84,7 +84,7 @@ function verdict() {
             text: [`${problem}${age} Check the agent, or open the web UI of another member.`]};
   if (!report || !isCurrent())
     return {style: "wait", label: document.hidden ? "Paused" : "Updating", headline: "Waiting for the agent", text: [age]};
-  const [style, label] = LEVELS[report.level], [worst] = report.findings;
+  const [style, label] = report.alone ? ["alone", "Alone"] : LEVELS[report.level], [worst] = report.findings;
   if (!worst) return {style, label, headline: report.summary, text: []};
   const urgent = report.findings.filter(finding => finding.urgent).length, warnings = report.findings.length - urgent;
   const counts = [urgent && plural(urgent, "urgent problem"), warnings && plural(warnings, "warning")];

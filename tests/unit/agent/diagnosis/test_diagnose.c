@@ -125,7 +125,7 @@ static void make_cluster(uint32_t alive, uint32_t failed)
                                           .status = i < alive ? STATUS_ALIVE : STATUS_FAILED};
     swim_counters = (struct swim_metrics){};
     serf_counters = (struct serf_metrics){};
-    local = (struct local_health){};
+    local = (struct local_health){.standing = {STANDING_CONNECTED, STANDING_HAS_PEERS}};
     is_rejoining = false;
     missing_count = 0;
 }
@@ -275,7 +275,7 @@ TEST_F(each_unsaved_state_file_is_an_urgent_finding, NULL, tear_down)
                                         "versions file"};
     for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++) {
         char what[64];
-        local = (struct local_health){};
+        local = (struct local_health){.standing = {STANDING_CONNECTED, STANDING_HAS_PEERS}};
         local.unsaved.reasons[kind] = "disk full";
         snprintf(what, sizeof what, "The %s could not be saved: disk full", files[kind]);
         assert_finding(FINDING_FILE_UNSAVED, true, what);
@@ -468,7 +468,8 @@ TEST_F(a_restarted_agent_gets_time_to_find_the_members_of_its_snapshot, NULL, te
 {
     make_cluster(1, 0);
     join_failure = NULL;
-    local.not_joined = is_rejoining = true;
+    local.standing = (struct standing){STANDING_JOINING, STANDING_SEEKING};
+    is_rejoining = true;
     assert_null(find(FINDING_ALONE));
     set_age(0, 6);
     assert_non_null(find(FINDING_ALONE));
@@ -478,7 +479,7 @@ TEST_F(an_agent_that_waits_for_the_cluster_that_it_left_says_so, NULL, tear_down
 {
     make_cluster(1, 0);
     join_failure = NULL;
-    local.not_joined = true;
+    local.standing = (struct standing){STANDING_JOINING, STANDING_SEEKING};
     is_rejoining = false;
     set_age(0, 29);
     assert_null(find(FINDING_ALONE));
@@ -558,7 +559,7 @@ TEST_F(being_alone_is_a_finding_only_if_joins_keep_failing, NULL, tear_down)
 {
     make_cluster(1, 0);
     assert_null(find(FINDING_ALONE));
-    local.not_joined = true;
+    local.standing = (struct standing){STANDING_JOINING, STANDING_SEEKING};
     join_failure = "connection refused";
     join_failing_since = loop_now();
     assert_null(find(FINDING_ALONE));

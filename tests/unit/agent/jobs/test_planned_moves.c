@@ -1,7 +1,7 @@
-/* How long a runner may take to stop (job_stop.h). The world fails any test in which runners overlap. */
+/* How long a runner may take to stop (job_verdict.h). The world fails any test in which runners overlap. */
 #include "job_world.h"
 
-#include "job_stop.h"
+#include "job_verdict.h"
 
 #include "unit_test.h"
 
@@ -131,7 +131,7 @@ TEST(trouble_allows_five_seconds_even_during_a_planned_move)
         troubles[i / 2].begin(runner->pod);
         assert_disconnected_between(runner, SECONDS(4),
                                     SECONDS(6) + troubles[i / 2].noticed_within);
-        assert_int_equal(runner->stop_seconds, i % 2 ? 3600 : 5);
+        assert_int_equal(runner->stop_seconds, 5);
     }
 }
 
@@ -167,4 +167,69 @@ TEST(every_job_but_a_shard_is_sticky_by_default)
         assert_false(job_is_sticky_by_default(shards[i]));
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         assert_true(job_is_sticky_by_default(others[i]));
+}
+
+/* --- a service that is down, under both drivers --- */
+
+static struct client *start_with_service(enum job_driver driver, uint64_t stop_time)
+{
+    world_start((struct world_options){.seed = 1,
+                                       .pods = 3,
+                                       .jobs = 1,
+                                       .query = "service=web",
+                                       .kind = POD_STICKY,
+                                       .driver = driver,
+                                       .has_service = true,
+                                       .stop_time = stop_time,
+                                       .allows_overlap = stop_time == FOREVER});
+    return world_runner(0);
+}
+
+TEST(a_task_finishes_if_its_service_returns_within_the_stop_timeout)
+{
+    for (enum job_driver driver = DRIVER_AGENT; driver <= DRIVER_SERF_RUN; driver++)
+        for (uint64_t outage = MILLISECONDS(800); outage < SECONDS(5); outage += SECONDS(3)) {
+            const struct client *runner = start_with_service(driver, SECONDS(30));
+            for (int restart = 0; restart < 2; restart++) {
+                fail_check(runner->pod);
+                world_run(outage);
+                pod_set_health(runner->pod, true);
+                world_run(SECONDS(3));
+            }
+            assert_int_not_equal(runner->stops_at, 0);
+            assert_true(driver == DRIVER_SERF_RUN || runner->stop_seconds > 3500);
+            world_run(SECONDS(35));
+            assert_false(runner->was_cut_short);
+            world_assert_all_jobs_run();
+            world_end();
+        }
+}
+
+static void assert_cut_short_after_five_seconds(const struct client *runner)
+{
+    world_run(MILLISECONDS(4900));
+    assert_false(runner->was_cut_short);
+    world_run(SECONDS(1));
+    assert_true(runner->was_cut_short);
+    world_end();
+}
+
+TEST(a_service_that_stays_down_allows_five_seconds)
+{
+    for (enum job_driver driver = DRIVER_AGENT; driver <= DRIVER_SERF_RUN; driver++) {
+        const struct client *runner = start_with_service(driver, FOREVER);
+        fail_check(runner->pod);
+        assert_cut_short_after_five_seconds(runner);
+    }
+}
+
+TEST(a_failure_that_a_drain_of_the_service_hides_allows_five_seconds_too)
+{
+    for (enum job_driver driver = DRIVER_AGENT; driver <= DRIVER_SERF_RUN; driver++) {
+        const struct client *runner = start_with_service(driver, FOREVER);
+        drain_service(runner->pod);
+        world_run(SECONDS(20));
+        runner->pod->hides_failure = true;
+        assert_cut_short_after_five_seconds(runner);
+    }
 }

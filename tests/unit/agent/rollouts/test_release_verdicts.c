@@ -30,10 +30,9 @@ static bool next_member(void *context, uint32_t *position, struct member_view *m
     return true;
 }
 
-static bool has_usable_list(void *context)
+static struct standing get_standing(void *)
 {
-    (void)context;
-    return true;
+    return (struct standing){STANDING_CONNECTED, STANDING_HAS_PEERS};
 }
 
 static struct deployed_release get_release(void *context, struct span service)
@@ -53,7 +52,7 @@ static bool has_release_check(void *context, struct span service)
 
 static const struct participant_facts facts = {.local_member = local_member,
                                                .next_member = next_member,
-                                               .has_usable_list = has_usable_list,
+                                               .standing = get_standing,
                                                .release = get_release,
                                                .has_release_check = has_release_check};
 

@@ -175,10 +175,9 @@ uint32_t serf_query(struct serf *serf, uint64_t now, const struct serf_query_par
     return 0;
 }
 
-uint64_t serf_user_event_delay_max(const struct serf *serf)
+bool serf_user_event_awaits_join(const struct serf *)
 {
-    (void)serf;
-    return 0;
+    return false;
 }
 
 void serf_query_cancel(struct serf *serf, uint32_t query)

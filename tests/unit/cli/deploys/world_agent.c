@@ -169,9 +169,10 @@ static void local_member(void *context, struct member_view *member)
     next_member(context, &position, member);
 }
 
-static bool has_usable_list(void *context)
+static struct standing get_standing(void *context)
 {
-    return machine_has_joined(context);
+    return standing_of(&(struct standing_facts){.is_discovering = !machine_has_joined(context),
+                                                .has_peers = true});
 }
 
 static struct deployed_release get_release(void *context, struct span service)
@@ -234,7 +235,7 @@ static const struct participant_facts facts = {
     .unix_ms = unix_ms,
     .local_member = local_member,
     .next_member = next_member,
-    .has_usable_list = has_usable_list,
+    .standing = get_standing,
     .release = get_release,
     .has_release_check = has_release_check,
     .is_drained_by_turn = is_drained_by_turn,
