@@ -12,15 +12,6 @@ async function fetchJson(path) {
   return answer.json();
 }
 
-/** A page can stay open while its agent is replaced. If it failed to draw the new report, it would go on
- * showing the last status as current.
- * @returns {Promise<StatusReport>} */
-async function fetchReport() {
-  const report = await fetchJson("v1/findings");
-  if (!report.level) throw Object.assign(new Error("no level"), {name: "VersionError"});
-  return report;
-}
-
 // What the members and the history were last fetched for, and when the reasons are due.
 let membersRevision = "", historyRevision = "", reasonsDueAt = 0;
 
@@ -36,7 +27,7 @@ async function readMembers(report) {
     const revision = revisionOf(report, "members_revision");
     /** @type {ListedMember[]} */
     const listed = (await fetchJson("v1/members")).members;
-    report = await fetchReport();
+    report = await fetchJson("v1/findings");
     if (revisionOf(report, "members_revision") === revision || attempt === 2)
       return {report, revision, members: new Map(listed.map(member => [member.name, readMember(member)]))};
   }
@@ -58,14 +49,13 @@ async function readReasons(members) {
 function describe({name, status}) {
   if (status) return `The server returned HTTP status ${status}.`;
   if (name === "TimeoutError") return "The request timed out.";
-  if (name === "VersionError") return "The response is from another version of the agent, so reload this page.";
   return name === "SyntaxError" ? "The response is not JSON." : "The connection failed.";
 }
 
 // Only this task decides whether the page is current. It replaces everything at once.
 async function readStatus() {
   try {
-    const first = await fetchReport(), latest = revisionOf(first, "revision");
+    const first = await fetchJson("v1/findings"), latest = revisionOf(first, "revision");
     const unchanged = {report: first, revision: membersRevision, members: cluster.members};
     const [{report, revision, members}, {history}] = await Promise.all([
       revisionOf(first, "members_revision") === membersRevision ? unchanged : readMembers(first),
