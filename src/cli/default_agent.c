@@ -5,6 +5,7 @@
 #include "files.h"
 #include "listener_lookup.h"
 #include "rpc_address.h"
+#include "user_namespace.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -30,7 +31,9 @@ bool default_agent_skips_port(void)
     if (!has_access || !default_agent_is_set_up())
         return false;
     address_numeric(span_text(RPC_ADDRESS_DEFAULT), 0, &port);
-    return !listener_lookup_owner(&port, &owner) || (owner != geteuid() && owner != state.st_uid);
+    if (!listener_lookup_owner(&port, &owner) || owner == user_namespace_overflow_user())
+        return true;
+    return owner != geteuid() && owner != state.st_uid;
 }
 
 static bool includes_default_host(const char *host)

@@ -7,4 +7,7 @@
 #define SETUP_COPIES     "/var/lib/serf-setup" /* has a copy of each file that setup has written */
 #define CLUSTER_FILE     CONFIG_DIRECTORY "/cluster.json"
 
+/* An entry of rpc_users with this prefix gives a user only the rights of an application. */
+#define APPLICATION_USER_PREFIX "application:"
+
 #endif

@@ -627,3 +627,13 @@ pid_t connection_remote_process(const struct connection *c)
     return c->remote.address_size > 0 ? socket_owner(&c->remote, &c->local)
                                       : unix_peer_process(c->descriptor);
 }
+
+bool connection_unix_user(const struct connection *c, uid_t *user)
+{
+    return unix_peer_user(c->descriptor, user);
+}
+
+bool connection_unix_is_in_group(const struct connection *c, gid_t group)
+{
+    return unix_peer_is_in_group(c->descriptor, group);
+}

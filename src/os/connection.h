@@ -104,6 +104,10 @@ const char *connection_remote_text(const struct connection *connection, char *te
 /* Returns the peer's PID if it is on this machine, and otherwise 0. May take milliseconds. */
 pid_t connection_remote_process(const struct connection *connection);
 
+/* unix_peer_user and unix_peer_is_in_group, for a connection to a Unix socket. */
+bool connection_unix_user(const struct connection *connection, uid_t *user);
+bool connection_unix_is_in_group(const struct connection *connection, gid_t group);
+
 /* --- for listeners --- */
 
 /* Wraps a connected, non-blocking socket and takes ownership of it. Nothing is read until

@@ -76,6 +76,31 @@ pid_t unix_peer_process(int descriptor)
     return peer_credentials(descriptor, &peer) ? peer.pid : 0;
 }
 
+bool unix_peer_user(int descriptor, uid_t *user)
+{
+    struct ucred peer;
+    if (!peer_credentials(descriptor, &peer))
+        return false;
+    *user = peer.uid;
+    return true;
+}
+
+bool unix_peer_is_in_group(int descriptor, gid_t group)
+{
+    constexpr size_t groups_max = 1024;
+    gid_t groups[groups_max];
+    socklen_t size = sizeof groups;
+    struct ucred peer;
+    if (peer_credentials(descriptor, &peer) && peer.gid == group)
+        return true;
+    if (getsockopt(descriptor, SOL_SOCKET, SO_PEERGROUPS, groups, &size) != 0)
+        return false;
+    for (size_t i = 0; i < size / sizeof *groups; i++)
+        if (groups[i] == group)
+            return true;
+    return false;
+}
+
 const char *unix_peer_text(int descriptor, char *text)
 {
     struct ucred peer;
@@ -144,7 +169,7 @@ static bool clear_path(const char *path, struct buffer *error)
     return false;
 }
 
-static void directory_of(const char *path, char directory[UNIX_SOCKET_PATH_MAX + 1])
+void unix_socket_directory(const char *path, char directory[UNIX_SOCKET_PATH_MAX + 1])
 {
     const char *slash = strrchr(path, '/');
     int size = !slash ? 1 : slash == path ? 1 : (int)(slash - path);
@@ -156,7 +181,7 @@ static void directory_of(const char *path, char directory[UNIX_SOCKET_PATH_MAX +
 static int lock_directory(const char *path)
 {
     char directory[UNIX_SOCKET_PATH_MAX + 1];
-    directory_of(path, directory);
+    unix_socket_directory(path, directory);
     int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const struct timespec wait = {.tv_nsec = LOCK_WAIT_NS};
     for (int i = 0; descriptor >= 0 && i < LOCK_TRIES; i++) {
@@ -224,7 +249,7 @@ bool unix_socket_check(const char *path, struct buffer *error)
         return false;
     if (lstat(path, &status) == 0)
         return S_ISSOCK(status.st_mode) || refuse_other_file(error, path);
-    directory_of(path, directory);
+    unix_socket_directory(path, directory);
     if (*path && faccessat(AT_FDCWD, directory, W_OK | X_OK, AT_EACCESS) == 0)
         return true;
     refuse(error, path, "bind", *path ? errno : EINVAL);

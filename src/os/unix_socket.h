@@ -45,4 +45,12 @@ const char *unix_peer_text(int descriptor, char *text);
 /* Returns the peer's PID, or 0 if it is not visible in our PID namespace. */
 pid_t unix_peer_process(int descriptor);
 
+/* These describe the peer as it was when it connected. They return false if that is unknown, as the
+ * supplementary groups are if there are more than 1,024. */
+bool unix_peer_user(int descriptor, uid_t *user);
+bool unix_peer_is_in_group(int descriptor, gid_t group);
+
+/* Writes the directory that contains the socket. */
+void unix_socket_directory(const char *path, char directory[UNIX_SOCKET_PATH_MAX + 1]);
+
 #endif

@@ -31,6 +31,7 @@ def refusal(*arguments, launcher=()):
     ("service -deploy= web true", "not the path"), ("service -deploy=/a;b web true", "may contain only"),
     ("proxy -print -cert=/$HOME web", "may contain only"), ("proxy -print -tcp -cert=/a web", "cannot be combined"),
     ("proxy -print -listen=example.com:80 web", "invalid -listen"), ("proxy -print -listen= web", "invalid -listen"),
+    ("access", "expected: serf setup access [options] USER"), ("access ../shop", "invalid user"), ("access a;b", "invalid user"),
     ("proxy -print -listen=70000 web", "invalid -listen"), ("proxy -print -remove web", "cannot be combined")])
 def test_bad_arguments_are_refused_with_the_reason(arguments, reason):
     assert reason in refusal(*arguments.split())
@@ -42,7 +43,8 @@ def test_a_token_in_the_arguments_is_refused_and_not_repeated(arguments):
     assert "at the prompt" in printed and "c0ffee" not in printed
 
 
-@pytest.mark.parametrize("arguments", ["cluster", "join", "token", "service web 80", "proxy web", "proxy -remove web"])
+@pytest.mark.parametrize("arguments", ["cluster", "join", "token", "service web 80", "proxy web", "proxy -remove web",
+                                       "access Shop_1"])
 def test_setup_says_that_it_needs_root_and_systemd(arguments):
     assert "needs systemd" in refusal(*arguments.split())
     assert "needs root" in refusal(*arguments.split(), launcher=["unshare", "--user"])

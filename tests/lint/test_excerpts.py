@@ -20,7 +20,6 @@ def lines_without_types(source):
     ("client-libraries.md", "Flask(", "servers/flask_app.py"),
     ("client-libraries.md", "express(", "servers/express_app.mjs"),
     ("events.md", "event_handlers", "handlers.json"),
-    ("http-api.md", "ExecStartPost", "http-api/socket.conf"),
     ("jobs.md", "cluster.job(", "servers/flask_app.py"),
     ("jobs.md", "-if-owner", "jobs/report.cron"),
     ("jobs.md", '"services"', "jobs/check-database.json"),

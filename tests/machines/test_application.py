@@ -4,13 +4,15 @@ deploy good and bad releases. Each test leaves the site healthy."""
 import contextlib
 import re
 import shlex
+import shutil
 import ssl
 
 import pytest
 
-from agents import timeout_after, wait_until
+from agents import REPOSITORY, timeout_after, wait_until
 from machine import booted, on_each
 from manual import sections
+from setup_steps import KEYRING, refusal, set_up, unchanged
 from steady_requests import HttpClient, SteadyRequests
 from walkthrough import ADDRESSES, Site, copy_example, passage
 
@@ -19,6 +21,23 @@ pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.ma
 PASSWORD = "p$HOME&(it's)\\ \"#!`id`"
 STOPPED_AT_ONE = "Failed: web-1\nUntouched: web-2\n"
 NEW_COLUMN = "echo '    note = models.TextField(null=True)' >>shop/models.py; sed -i s/Orders:/Noted:/ shop/urls.py"
+
+USES_THE_CLIENT = """
+import threading, cserf
+from shop.models import Order
+cluster, counted = cserf.connect(), threading.Event()
+
+def count(stopping):
+    print("Orders:", Order.objects.count())
+    counted.set()
+    stopping.wait()
+
+cluster.job("counter", count)
+assert counted.wait(30)
+cluster.send("news", "hello")
+print("Peers:", len(cluster.peers(service="web").available))
+cluster.close()
+"""
 
 
 def migration(operation):
@@ -87,8 +106,52 @@ def test_the_worker_ships_the_order_and_the_nightly_job_reports_it_once(shop):
     for web in shop.webs:
         assert "03:00:00" in web.must("systemctl list-timers report.timer")
         assert web.must("ps -o user= -p $(systemctl show -P MainPID web worker) | uniq") == "shop\n"
-        reports += web.must("sudo journalctl --sync && sudo journalctl --identifier=serf")
+        reports += web.must("sudo journalctl --sync && sudo journalctl --identifier=as-shop")
     assert reports.count(f"Orders shipped: {shop.sql('SELECT count(*) FROM shop_order')}\n") == 1
+
+
+def test_the_application_uses_the_client_without_a_setting_and_controls_nothing(shop):
+    web = shop.webs[0]
+    shutil.copytree(REPOSITORY / "clients/python/cserf", web.root / "usr/lib/python3/dist-packages/cserf")
+    printed = web.must("cd /srv/web/current; sudo DJANGO_SETTINGS_MODULE=shop.settings as-shop python3 -",
+                       f"import django; django.setup(){USES_THE_CLIENT}")
+    assert f"Orders: {shop.sql('SELECT count(*) FROM shop_order')}\nPeers: 2\n" == printed
+    before = web.must("sudo journalctl --sync; sudo journalctl -u serf-deploy@web")
+    for command in ("serf keys -list", "serf monitor", "serf leave", "serf join 10.0.0.1", "serf force-leave web-2",
+                    "serf maint -service=web -enable", "serf tags -set svc:other=80:passing", "serf deploy web v9",
+                    "serf deploy -catch-up web", "serf query deploy-web v9", "serf query -rolling -service=web deploy-web v9",
+                    "serf setup request-deploy web v9", f"cat {KEYRING}", "ls /var/lib/serf"):
+        done = web.run(f"sudo as-shop {command} 2>&1")
+        assert done.returncode != 0 and "permission denied" in done.stdout.lower(), done
+    assert web.must("sudo journalctl --sync; sudo journalctl -u serf-deploy@web") == before
+    assert web.run("serf members").returncode == 1, "other users still have no access"
+
+
+def test_access_can_be_repeated_and_taken_back_without_a_restart_and_outlasts_one(shop):
+    web, process = shop.webs[0], "systemctl show -P MainPID serf"
+    before = web.must(process)
+    with unchanged(web):
+        assert "Nothing has changed" in set_up(web, "access shop")
+    set_up(web, "access www-data")
+    assert "Warning" not in set_up(web, "access -remove shop")
+    assert [web.run(f"sudo -u {user} serf members").returncode for user in ("shop", "www-data")] == [1, 0]
+    assert "Nothing has changed" in set_up(web, "access -remove shop")
+    set_up(web, "access -remove www-data")
+    set_up(web, "access shop")
+    assert web.must(process) == before
+    web.must("sudo systemctl restart serf && sudo -u shop serf members")
+    shop.wait_healthy()
+
+
+def test_access_is_refused_if_it_would_not_limit_the_user_and_undone_if_it_does_not_work(shop):
+    web = shop.webs[0]
+    web.must("sudo useradd --groups _cserf operator2")
+    for user, reason in (("root", "already controls"), ("_cserf", "already controls"), ("operator2", "gpasswd -d"),
+                         ("missing", "has no user")):
+        assert reason in refusal(web, f"access {user}")
+    web.must("sudo chgrp _cserf /var/lib && sudo chmod o-x /var/lib")
+    assert "cannot reach the agent" in refusal(web, "access www-data", undone=True)
+    web.must("sudo chmod o+x /var/lib && sudo chgrp root /var/lib")
 
 
 def test_the_ci_user_can_do_nothing_but_deploy_a_version(shop):

@@ -15,6 +15,7 @@ from walkthrough import ADDRESSES, Site, copy_example, no_request_fails, passage
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
+SOCKET_FOR_GROUP = "[Service]\nExecStartPost=chmod g+rw /var/lib/serf/rpc.sock\n"
 DEPLOY = code_block("production.md", "serf deploy").splitlines()[0].removeprefix("$ ")
 
 
@@ -49,8 +50,9 @@ def site(tmp_path_factory, private_network):
         site.key = site.lb.must("sudo cat /var/lib/serf/keyring.json").split('"')[1]
         for web in site.webs:
             web.write("/etc/serf/local.json", '{"tags": {"zone": "a"}}')
-            web.write("/etc/systemd/system/serf.service.d/socket.conf", example("http-api/socket.conf"))
-            site.type(web, code_block("http-api.md", "adduser"))
+            web.write("/etc/systemd/system/serf.service.d/socket.conf", SOCKET_FOR_GROUP)
+            web.must("sudo adduser admin _cserf && sudo systemctl daemon-reload && sudo systemctl restart serf")
+            site.type(web, code_block("http-api.md", "setup access"))
         for web in site.webs:
             web.write("/etc/systemd/system/backup.service", example("jobs/backup.service"))
             web.must("sudo systemctl enable --now backup")
@@ -130,9 +132,10 @@ def test_reloading_the_proxy_and_stopping_every_agent_fails_no_request(site):
         site.wait_healthy()
 
 
-def test_an_application_has_access_after_each_restart_of_the_agent(site):
+def test_an_application_and_the_agents_group_have_access_after_each_restart_of_the_agent(site):
     site.webs[0].must("sudo systemctl restart serf")
     assert "web-1" in site.webs[0].must("sudo -u www-data serf members")
+    assert site.key in site.webs[0].must("serf keys -list")
     site.wait_healthy()
 
 

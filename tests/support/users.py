@@ -3,10 +3,11 @@
 import contextlib
 import ctypes
 import os
+import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from agents import OURS, Program
+from agents import OURS, Cluster, Program
 
 AGENT_USER, OTHER_USER, THIRD_USER = 61001, 61002, 61003
 ON_A_MACHINE = ["env", "--unset=KUBERNETES_SERVICE_HOST"]  # a launcher, in case the tests themselves run in a pod
@@ -43,6 +44,14 @@ def acting_as(user: int, groups: Sequence[int] = ()) -> Iterator[None]:
         os.seteuid(0)
         os.setegid(0)
         os.setgroups(own_groups)
+
+
+def socket_of_agent_user(cluster: Cluster, mode: int = 0o750) -> Path:
+    """Returns a path in a directory like /var/lib/serf. Those of pytest are closed to other users."""
+    directory = Path(cluster.cleanup.enter_context(tempfile.TemporaryDirectory()))
+    os.chown(directory, AGENT_USER, AGENT_USER)
+    directory.chmod(mode)
+    return directory / "rpc.sock"
 
 
 def entrypoint(directory: Path) -> Program:

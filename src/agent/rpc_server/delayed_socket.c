@@ -15,6 +15,7 @@ enum { PROBLEM_SIZE = 512 };
 struct delayed_socket {
     struct loop *loop;
     struct agent_log *log;
+    struct rpc_access *access;
     struct listener_callbacks callbacks;
     struct listener *listener; /* NULL until an attempt succeeds */
     struct listener *fallback; /* stays open, for a client that has just missed the other */
@@ -55,23 +56,26 @@ static void end_attempt(void *context)
         delayed->listener = listener_adopt_unix(delayed->loop, delayed->descriptor, &delayed->file,
                                                 &delayed->callbacks, &delayed->error);
     delayed->descriptor = -1;
-    if (delayed->listener)
-        agent_log_printf(delayed->log, LOG_LEVEL_INFO, "agent.ipc: Created the socket %s",
-                         delayed->path);
-    else
+    if (!delayed->listener) {
         retry_later(delayed, buffer_text(&delayed->error));
+        return;
+    }
+    rpc_access_share_socket(delayed->access, delayed->log);
+    agent_log_printf(delayed->log, LOG_LEVEL_INFO, "agent.ipc: Created the socket %s",
+                     delayed->path);
 }
 
 struct delayed_socket *delayed_socket_new(struct loop *loop, struct agent_log *log,
-                                          const char *path,
+                                          struct rpc_access *access,
                                           const struct listener_callbacks *callbacks,
                                           const char *reason)
 {
+    const char *path = access->socket_path;
     struct delayed_socket *delayed = malloc(sizeof *delayed);
     if (!delayed)
         return NULL;
     *delayed = (struct delayed_socket){
-        .loop = loop, .log = log, .callbacks = *callbacks, .descriptor = -1};
+        .loop = loop, .log = log, .access = access, .callbacks = *callbacks, .descriptor = -1};
     buffer_init(&delayed->error, PROBLEM_SIZE);
     snprintf(delayed->path, sizeof delayed->path, "%s", path);
     if (loop_timer_init(&delayed->timer, loop, begin_attempt, delayed))

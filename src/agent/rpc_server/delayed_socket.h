@@ -8,15 +8,15 @@
 #define AGENT_DELAYED_SOCKET_H
 
 #include "listener.h"
-#include "log.h"
+#include "rpc_access.h"
 
 struct delayed_socket;
 
-/* Logs `reason`, which is why the first attempt has failed, and keeps trying to listen at `path`. If
- * that path has a fallback (rpc_address.h), it also listens there. The strings and the callbacks are
- * copied. Returns NULL if threads or memory run out. */
+/* Logs `reason`, which is why the first attempt has failed, and keeps trying to listen at the socket
+ * path of `access`, which is borrowed. If that path has a fallback (rpc_address.h), it also listens
+ * there. `reason` and the callbacks are copied. Returns NULL if threads or memory run out. */
 struct delayed_socket *delayed_socket_new(struct loop *loop, struct agent_log *log,
-                                          const char *path,
+                                          struct rpc_access *access,
                                           const struct listener_callbacks *callbacks,
                                           const char *reason);
 

@@ -1,10 +1,8 @@
 /* Declares and removes a service, and the drain at shutdown that goes with the first and last one. */
 #include "declared_service.h"
 
-#include "json_tree.h"
 #include "local_services.h"
 #include "loop.h"
-#include "readable_text.h"
 #include "release_version.h"
 #include "root_owned.h"
 #include "service_instance.h"
@@ -13,7 +11,6 @@
 #include <glob.h>
 #include <unistd.h>
 
-#define RELOAD           "systemctl reload serf.service"
 #define DRAIN_UNIT       "serf-drain.service"
 #define DRAIN_ORDER_FILE "/etc/systemd/system/service.d/serf-drain.conf"
 #define SCOPE_ORDER_FILE "/etc/systemd/system/scope.d/serf-drain.conf"
@@ -99,56 +96,6 @@ bool declared_service_plan(struct setup *setup, const char *path, const char *na
     return plan_drain(&setup->change, true);
 }
 
-static bool is_declared(const struct setup *setup, const char *name)
-{
-    return instance_find(setup->self, name, &(struct service){});
-}
-
-/* Returns NULL if the agent does not answer. */
-static json_t *fetch_refused_reloads(const struct setup *setup)
-{
-    const struct rpc_report request = {.name = span_text("refused-reloads")};
-    struct rpc_report_response response;
-    if (!setup->client || !client_call(setup->client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
-                                       &rpc_report_response_structure, &response, IGNORED_ERROR))
-        return NULL;
-    return json_tree_parse(response.report);
-}
-
-static json_int_t count_of(const json_t *refused)
-{
-    return json_integer_value(json_object_get(refused, "count"));
-}
-
-static bool check_not_refused(struct setup *setup, const json_t *before)
-{
-    SCOPED(json_decrefp) json_t *refused = fetch_refused_reloads(setup);
-    if (!before || count_of(refused) <= count_of(before))
-        return true;
-    buffer_append_text(setup->error, "the agent has refused the change: ");
-    buffer_append_readable(setup->error,
-                           span_text(json_string_value(json_object_get(refused, "reason"))));
-    return false;
-}
-
-/* systemctl returns once it has sent the signal, and the agent can still reject the reload. */
-static bool reload_until(struct setup *setup, const char *name, bool declared)
-{
-    SCOPED(json_decrefp) json_t *refused = fetch_refused_reloads(setup);
-    if (!change_run(&setup->change, RELOAD, RELOAD))
-        return false;
-    for (uint64_t deadline = loop_now() + FIRST_RESULT_NS; change_pause(deadline);) {
-        if (!installed_agent_refresh(setup, IGNORED_ERROR))
-            continue;
-        if (!check_not_refused(setup, refused))
-            return false;
-        if (is_declared(setup, name) == declared)
-            return true;
-    }
-    return buffer_refuse(
-        setup->error, "the agent has not applied the change; \"journalctl -u serf\" has its log");
-}
-
 /* Returns false only if the agent does not answer. */
 static bool await_result(struct setup *setup, const char *name, bool is_known_to_work,
                          struct buffer *problem)
@@ -179,7 +126,8 @@ bool declared_service_load(struct setup *setup, const char *path, const char *na
     bool was_healthy = eligible_for_work(instance_fitness(setup->self, name));
     if (!change_start_unit(&setup->change, DRAIN_UNIT, false))
         return false;
-    if ((changed || !is_declared(setup, name)) && !reload_until(setup, name, true))
+    if ((changed || !installed_agent_has_service(setup, name)) &&
+        !installed_agent_reload(setup, name, true))
         return false;
     if (!await_result(setup, name, is_known_to_work, problem))
         return false;
@@ -245,7 +193,7 @@ static bool remove_drained(struct setup *setup, const char *name)
         continue;
     if (!change_apply(change))
         return false;
-    if (!reload_until(setup, name, false))
+    if (!installed_agent_reload(setup, name, false))
         return false;
     return end_drain(setup, name, end);
 }
@@ -281,7 +229,7 @@ bool declared_service_apply_removal(struct setup *setup, const char *path, const
     if (change->file_count == 0)
         return true;
     bool is_last = !has_other_services(path);
-    bool is_published = setup->self && is_declared(setup, name);
+    bool is_published = setup->self && installed_agent_has_service(setup, name);
     if (is_published && !remove_drained(setup, name))
         return false;
     if (!is_published && !remove_unpublished(setup, name))

@@ -5,6 +5,9 @@
 #include "files.h"
 #include "json_output.h"
 #include "json_tree.h"
+#include "loop.h"
+#include "readable_text.h"
+#include "service_instance.h"
 #include "service_tags.h"
 
 #include <glob.h>
@@ -12,6 +15,9 @@
 #include <unistd.h>
 
 #define STANDARD_INPUT "/dev/stdin"
+#define RELOAD         "systemctl reload serf.service"
+
+constexpr uint64_t RELOAD_TIMEOUT_NS = 30 * NANOSECONDS_PER_S;
 
 /* --- the installation --- */
 
@@ -300,6 +306,56 @@ bool installed_agent_require(struct setup *setup)
         "An agent that you have configured yourself needs the rpc_addr " AGENT_ADDRESS
         ", and no rpc_auth.\nThe connection failed with: %s",
         buffer_text(&reason));
+}
+
+bool installed_agent_has_service(const struct setup *setup, const char *name)
+{
+    return instance_find(setup->self, name, &(struct service){});
+}
+
+/* Returns NULL if the agent does not answer. */
+static json_t *fetch_refused_reloads(const struct setup *setup)
+{
+    const struct rpc_report request = {.name = span_text("refused-reloads")};
+    struct rpc_report_response response;
+    if (!setup->client || !client_call(setup->client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
+                                       &rpc_report_response_structure, &response, IGNORED_ERROR))
+        return NULL;
+    return json_tree_parse(response.report);
+}
+
+static json_int_t count_of(const json_t *refused)
+{
+    return json_integer_value(json_object_get(refused, "count"));
+}
+
+static bool check_not_refused(struct setup *setup, const json_t *before)
+{
+    SCOPED(json_decrefp) json_t *refused = fetch_refused_reloads(setup);
+    if (!before || count_of(refused) <= count_of(before))
+        return true;
+    buffer_append_text(setup->error, "the agent has refused the change: ");
+    buffer_append_readable(setup->error,
+                           span_text(json_string_value(json_object_get(refused, "reason"))));
+    return false;
+}
+
+/* systemctl returns once it has sent the signal, and the agent can still reject the reload. */
+bool installed_agent_reload(struct setup *setup, const char *service, bool declared)
+{
+    SCOPED(json_decrefp) json_t *refused = fetch_refused_reloads(setup);
+    if (!change_run(&setup->change, RELOAD, RELOAD))
+        return false;
+    for (uint64_t deadline = loop_now() + RELOAD_TIMEOUT_NS; change_pause(deadline);) {
+        if (!installed_agent_refresh(setup, IGNORED_ERROR))
+            continue;
+        if (!check_not_refused(setup, refused))
+            return false;
+        if (!service || installed_agent_has_service(setup, service) == declared)
+            return true;
+    }
+    return buffer_refuse(
+        setup->error, "the agent has not applied the change; \"journalctl -u serf\" has its log");
 }
 
 struct endpoint gossip_address(const struct rpc_member *member)

@@ -42,6 +42,13 @@ bool installed_agent_refresh(struct setup *setup, struct buffer *error);
 /* The same, with an error that says how to get an agent. */
 bool installed_agent_require(struct setup *setup);
 
+/* Returns whether the agent published the service at the last refresh. */
+bool installed_agent_has_service(const struct setup *setup, const char *name);
+
+/* Reloads the agent, also when the change is undone. It then waits until `service` is declared, or is
+ * gone, unless that is NULL. */
+bool installed_agent_reload(struct setup *setup, const char *service, bool declared);
+
 /* Has the agent validate its configuration without the planned files and `omitted`. If that is NULL,
  * it validates the configuration with the one planned file instead. */
 bool installed_agent_check(struct setup *setup, const char *omitted);

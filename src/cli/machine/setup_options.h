@@ -22,10 +22,11 @@ struct proxy_spec {
     bool tcp;
 };
 
-/* Every value has been validated, except for `bind`, `seeds` and `check`. What was not given is NULL or 0. */
+/* Every value has been validated, except for `user`, `bind`, `seeds` and `check`. What was not given is NULL or 0. */
 struct setup_options {
     const char *name;     /* of the service, in lower case */
     const char *argument; /* the second one: a check, or a version */
+    const char *user;     /* for access */
     const char *bind;
     const char *seeds;
     const char *script; /* an absolute path that needs no quoting */
@@ -47,6 +48,7 @@ typedef bool setup_subcommand(const struct setup_options *options, struct buffer
 setup_subcommand setup_cluster, setup_token; /* setup_cluster.c */
 setup_subcommand setup_join;                 /* setup_join.c */
 setup_subcommand setup_service;              /* setup_service.c */
+setup_subcommand setup_access;               /* setup_access.c */
 setup_subcommand setup_proxy;                /* setup_proxy.c */
 
 /* The agent and the shipped units run these. The files that setup has written refer to handle-deploy
