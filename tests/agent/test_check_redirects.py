@@ -1,6 +1,7 @@
 """An HTTP check follows redirects that stay on its server, so that a front end cannot hide a dead application."""
 
 import http.server
+import re
 import shutil
 import ssl
 import subprocess
@@ -13,6 +14,7 @@ from agents import OURS, next_host, wait_until
 from release_fleet import QUICK
 
 DEAD = "HTTP 502 Bad Gateway after a redirect"
+ENDLESS = "HTTP 302 after 10 redirects, which is the limit; they may form a loop"
 PUBLIC = {"Host": "shop.example", "X-Forwarded-Proto": "https"}
 
 
@@ -86,10 +88,16 @@ def test_a_redirect_to_the_name_in_the_headers_goes_to_the_same_instance(cluster
     assert second[:2] == ("HEAD", "/login") and second[2].items() == first[2].items()
 
 
-@pytest.mark.parametrize("status", [200, 401, 403, 404, 429])
+@pytest.mark.parametrize("status", [200, 401, 403])
 def test_a_login_page_passes_even_if_it_turns_the_check_away(cluster, site, status):
     site.pages.update({"/": (302, "/login"), "/login": (status, None)})
     assert result(cluster, site.url) == "passing"
+
+
+@pytest.mark.parametrize("status", [400, 404, 410, 429])
+def test_any_other_error_behind_a_redirect_fails(cluster, site, status):
+    site.pages.update({"/": (302, "/dashboard"), "/dashboard": (status, None)})
+    assert re.fullmatch(f"HTTP {status}.* after a redirect", result(cluster, site.url))
 
 
 def test_a_refusal_without_a_redirect_still_fails(cluster, site):
@@ -97,17 +105,17 @@ def test_a_refusal_without_a_redirect_still_fails(cluster, site):
     assert result(cluster, site.url) == "HTTP 401 Unauthorized"
 
 
-def test_a_loop_passes_without_a_repeated_request(cluster, site):
-    site.pages.update({"/": (302, "/set-cookie"), "/set-cookie": (302, "/")})
-    assert result(cluster, site.url) == "passing"
-    assert site.targets() == ["/", "/set-cookie"]
+@pytest.mark.parametrize("target", ["/", "/back"])
+def test_a_loop_fails(cluster, site, target):
+    site.pages.update({"/": (302, target), "/back": (302, "/")})
+    assert result(cluster, site.url) == ENDLESS
 
 
-@pytest.mark.parametrize("count, expected", [(5, DEAD), (6, "passing")])
-def test_five_redirects_are_followed(cluster, site, count, expected):
-    site.pages.update({f"/{step}": (302, f"/{step + 1}") for step in range(count)})
+@pytest.mark.parametrize("count, last, expected", [(10, 200, "passing"), (10, 502, DEAD), (11, 200, ENDLESS)])
+def test_ten_redirects_are_followed(cluster, site, count, last, expected):
+    site.pages.update({f"/{step}": (302, f"/{step + 1}") for step in range(count)} | {f"/{count}": (last, None)})
     assert result(cluster, f"{site.url}/0") == expected
-    assert len(site.requests) == 6
+    assert len(site.requests) == 11
 
 
 @pytest.mark.sanitized_in_ci

@@ -20,7 +20,6 @@ bool check_redirects_init(struct check_redirects *redirects, const struct check_
 void check_redirects_fini(struct check_redirects *redirects)
 {
     buffer_wipe(&redirects->request);
-    text_list_fini(&redirects->targets);
 }
 
 /* `target` is that of the request, and starts with a slash. */
@@ -51,14 +50,6 @@ static bool is_same_server(const struct check_redirects *redirects, const struct
            (strcasecmp(url->host, server->host) == 0 || strcasecmp(url->host, claimed->host) == 0);
 }
 
-static bool was_requested(const struct check_redirects *redirects, struct span target)
-{
-    for (size_t i = 0; i < redirects->targets.count; i++)
-        if (span_equal_text(target, redirects->targets.values[i]))
-            return true;
-    return false;
-}
-
 static bool is_redirect(const struct http_response *response)
 {
     unsigned status = response->status;
@@ -71,7 +62,7 @@ bool check_redirects_follow(struct check_redirects *redirects, const struct http
     SECRET_BUFFER(location, CHECK_REQUEST_SIZE_MAX);
     SECRET_BUFFER(next, CHECK_REQUEST_SIZE_MAX);
     struct check_url url;
-    if (!is_redirect(response) || redirects->targets.count == CHECK_REDIRECTS_MAX)
+    if (!is_redirect(response))
         return false;
     struct span rest = buffer_span(&redirects->request);
     struct span method = take_word(&rest);
@@ -82,12 +73,10 @@ bool check_redirects_follow(struct check_redirects *redirects, const struct http
     if (location.failed || !check_url_parse(buffer_span(&location), &url, IGNORED_ERROR) ||
         !is_same_server(redirects, &url))
         return false;
-    if (!text_list_append(&redirects->targets, target))
+    if (++redirects->count > CHECK_REDIRECTS_MAX)
         return false;
     buffer_printf(&next, "%.*s ", SPAN_PRINT(method));
     check_url_append_target(&url, &next);
-    if (next.failed || was_requested(redirects, span_from(buffer_span(&next), method.size + 1)))
-        return false;
     buffer_append_span(&next, rest);
     buffer_reset(&redirects->request);
     return !next.failed && buffer_append_span(&redirects->request, buffer_span(&next));
