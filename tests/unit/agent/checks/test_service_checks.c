@@ -279,6 +279,54 @@ static void start_passing(const char *web, const char *health)
     assert_true(status()->passing);
 }
 
+/* The next run of the first check hangs until its timeout. */
+static void time_out_once(unsigned timeout_s)
+{
+    setenv("DELAY", "600", 1);
+    while (!has_children()) {
+        clock_stands_at += NANOSECONDS_PER_S;
+        loop_turn(config.loop, false);
+    }
+    clock_stands_at += timeout_s * NANOSECONDS_PER_S;
+    for (uint64_t before = status()->failures; status()->failures == before;)
+        loop_turn(config.loop, true);
+    unsetenv("DELAY");
+}
+
+#define HANGING_CHECK(options) "{'command': 'exec sleep ${DELAY:-0}', 'interval': '10s'" options "}"
+
+TEST_F(a_service_that_is_silent_for_ten_seconds_fails_at_once, set_up, tear_down)
+{
+    start_passing("{'check': " HANGING_CHECK("") "}", NULL);
+    time_out_once(10);
+    assert_tags("svc:web=0:failing");
+}
+
+TEST_F(a_shorter_silence_needs_two_results, set_up, tear_down)
+{
+    start_passing("{'check': " HANGING_CHECK(", 'timeout': '9s'") "}", NULL);
+    time_out_once(9);
+    assert_tags("svc:web=0:passing");
+    time_out_once(9);
+    assert_tags("svc:web=0:failing");
+}
+
+TEST_F(a_failure_threshold_of_the_user_also_applies_to_silence, set_up, tear_down)
+{
+    start_passing("{'check': " HANGING_CHECK("") "}", NULL);
+    configure("{'check': " HANGING_CHECK(", 'failure_threshold': 2") "}", NULL);
+    run_for(1, true, NO_ROLLOUT);
+    time_out_once(10);
+    assert_tags("svc:web=0:passing");
+}
+
+TEST_F(a_silent_check_of_the_machine_needs_two_results, set_up, tear_down)
+{
+    start_passing("80", HANGING_CHECK(""));
+    time_out_once(10);
+    assert_tags("health=passing svc:web=80:passing");
+}
+
 TEST_F(a_trial_outlasts_a_failure_that_the_machines_check_tolerates, set_up, tear_down)
 {
     start_passing("80", "{'command': 'exit $STATUS', 'interval': '1h', 'failure_threshold': 1}");
