@@ -44,7 +44,8 @@ class Machine:
         self.runs_file.touch()
 
     def start(self, **web):
-        self.settings["services"] = {"web": {"port": self.port, **web}, "marker": {"port": self.marker_port, "check": "true"}}
+        marker = {"port": self.marker_port, "check": f"tcp://{self.host}:{next_port()}"}  # No run puts its listener to the test.
+        self.settings["services"] = {"web": {"port": self.port, **web}, "marker": marker}
         self.file.write_text(json.dumps(self.settings), "utf-8")
         self.agent.start()
 
@@ -85,6 +86,7 @@ class Machine:
         with start_service():
             self.start(**web)
             self.wait_state("passing")
+            self.wait_polled()
         self.wait_state("failing")
         with start_service():
             self.wait_state("passing")
@@ -102,6 +104,7 @@ def test_a_crashed_service_leaves_the_dns_of_another_member_and_returns(cluster,
     for _ in range(2):
         with machine.listen():
             wait_until(lambda: ask(host, "web.service.serf").texts == [machine.host], "web resolves")
+            machine.wait_polled()
         wait_until(lambda: not ask(host, "web.service.serf").texts, "web no longer resolves")
 
 
@@ -144,6 +147,7 @@ def test_it_needs_no_privileges(cluster):
     agent.variables = {"SERF_AGENT_CHECK_INTERVAL": "1h", "SERF_AGENT_SERVICES": f"web=tcp://127.0.0.1:{port}"}
     with listen("0.0.0.0", port):
         agent.start().wait_log(PASSING)
+        time.sleep(0.5)  # A listener that closes right after the first run would have ten seconds to return.
     agent.wait_log(FAILING)
 
 
@@ -166,6 +170,7 @@ def test_a_hanging_run_and_its_open_connection_do_not_delay_the_result(machine):
             first.sendall(b"HTTP/1.0 204 No Content\r\n\r\n")
         machine.wait_state("passing")
         with listener.accept()[0]:
+            machine.wait_polled()
             listener.close()
             machine.wait_state("failing")
 
@@ -174,7 +179,7 @@ def test_a_service_without_a_check_is_not_watched(machine):
     with machine.listen():
         machine.settings["snapshot_path"] = f"{machine.file}.snapshot"
         machine.start()
-        machine.agent.wait_log("marker is passing")
+        machine.agent.wait_log("marker is failing")
     machine.wait_polled()
     assert machine.state() == "passing" and not machine.agent.log_lines("web stopped listening")
 
@@ -201,6 +206,7 @@ def test_a_service_that_listens_before_it_is_ready_is_rechecked_with_a_backoff(m
     with machine.listen():
         machine.start(check=check(machine.counted(f"test -e {ready}")))
         machine.wait_state("passing")
+        machine.wait_polled()
         ready.unlink()
     machine.wait_state("failing")
     with machine.listen():
@@ -244,11 +250,30 @@ def test_a_new_listener_does_not_rush_a_passing_check_to_its_threshold(machine):
         assert machine.state() == "passing"
 
 
+@pytest.mark.parametrize("kind", ["url", "connect"])
+@pytest.mark.parametrize("closes_first", [True, False])
+def test_a_listener_that_closes_after_each_connection_stays_passing(machine, kind, closes_first):
+    """A loop around `nc -l`, whose variants close the listener before or after the connection."""
+    listener = machine.listen()
+    machine.start(check=check(getattr(machine, kind), interval="3s", failure_threshold=1))
+    for _ in range(2):
+        with listener:
+            listener.settimeout(TIMEOUT_S)
+            with listener.accept()[0]:
+                if closes_first:
+                    listener.close()
+        machine.wait_polled()
+        listener = machine.listen()
+    with listener:
+        assert machine.state() == "passing" and not machine.agent.log_lines(f"{FAILING}|web (started|stopped) listening")
+
+
 def test_a_crash_loop_does_not_keep_a_slow_check_from_failing(machine, tmp_path):
     slow = f"{machine.connect} || {{ touch {tmp_path}/began; until test -e {tmp_path}/end; do sleep 0.1; done; false; }}"
     with machine.listen():
         machine.start(check=check(slow))
         machine.wait_state("passing")
+        machine.wait_polled()
     wait_until((tmp_path / "began").exists, "the check has found the port closed")
     with machine.listen():
         machine.wait_polled()
@@ -268,6 +293,7 @@ def test_a_crash_loop_stays_within_the_rate_limit(machine):
         wait_until(lambda: len(machine.agent.log_lines(FAILING, start)) == crashes, "the check fails")
         with machine.listen():
             wait_until(lambda: len(machine.agent.log_lines(PASSING, start)) == crashes, "the check passes")
+            machine.wait_polled()
     updates = len(machine.agent.log_lines("EventMemberUpdate", start))
     assert CHANGE_BURST <= updates <= CHANGE_BURST + (time.monotonic() - began) / CHANGE_INTERVAL_S
     machine.wait_state("failing")

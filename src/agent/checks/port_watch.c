@@ -23,17 +23,36 @@
 #define IDLE_INTERVAL_NS NANOSECONDS_PER_S
 #define IDLE_AFTER_NS    NANOSECONDS_PER_MINUTE
 
+constexpr uint64_t SETTLE_NS =
+    100 * NANOSECONDS_PER_MS; /* for a one-shot listener to close after a run */
+constexpr uint64_t GAP_MAX_NS = 10 * NANOSECONDS_PER_S; /* for it to listen again */
+
 /* Where a port's listener was found, in the order of the search. Remembering the place keeps an
  * unrelated listener at a later one from hiding a change. */
 enum place { AT_CHECK_HOST, AT_ADVERTISED, AT_BOUND, AT_LOOPBACK_V4, AT_LOOPBACK_V6, NOWHERE };
+
+/* A listener that outlasts a run is lasting. One that does not moves one step toward one-shot, so a
+ * server that happens to crash during a run is still reported at once. */
+enum listener_kind { LISTENER_UNKNOWN, LISTENER_LASTING, LISTENER_ONE_SHOT };
+
+/* What the runs of checks have shown about a port. Times are those of loop_now, or 0. */
+struct listener_habit {
+    enum listener_kind kind;
+    uint64_t tested_id; /* listener_lookup_id at the start of a run that has no verdict yet, or 0 */
+    uint64_t verdict_at;  /* set when that run ends */
+    uint64_t gap_ends_at; /* a one-shot listener has closed, and that has not been reported */
+};
 
 struct watched_port {
     const char *service; /* in the catalog */
     uint16_t number;
     struct endpoint check_host; /* unset if it is unknown; has no port */
     bool exact;                 /* no other address is tried */
+    bool is_requested;          /* a network check connects to it */
     bool polled;
     enum place place;
+    struct endpoint address; /* of the listener at that place */
+    struct listener_habit habit;
 };
 
 struct port_watch {
@@ -49,7 +68,7 @@ struct port_watch {
 /* --- polling --- */
 
 /* Returns 0 or an errno. */
-static int find_listener(int descriptor, const struct watched_port *port,
+static int find_listener(int descriptor, struct watched_port *port,
                          const struct member_addresses *member, enum place *found)
 {
     struct endpoint addresses[NOWHERE] = {
@@ -67,6 +86,8 @@ static int find_listener(int descriptor, const struct watched_port *port,
         bool listening;
         address->port = port->number;
         int error = listener_lookup(descriptor, address, &listening);
+        if (listening)
+            port->address = *address;
         if (error != 0 || listening)
             return error;
     }
@@ -74,19 +95,53 @@ static int find_listener(int descriptor, const struct watched_port *port,
     return 0;
 }
 
-static void record(struct port_watch *watch, struct watched_port *port, enum place place)
+static void give_verdict(struct listener_habit *habit, bool has_lasted)
 {
-    bool changed = port->polled && place != port->place, appeared = place < port->place;
-    port->polled = true;
-    port->place = place;
-    if (place != NOWHERE)
-        watch->idle_at = loop_now() + IDLE_AFTER_NS;
-    if (!changed)
-        return;
+    if (has_lasted)
+        habit->kind = LISTENER_LASTING;
+    else
+        habit->kind = habit->kind == LISTENER_LASTING ? LISTENER_UNKNOWN : LISTENER_ONE_SHOT;
+    habit->tested_id = habit->verdict_at = 0;
+}
+
+/* A loop without a pause has its next listener before any poll, so this compares the sockets. */
+static void judge_listener(struct watched_port *port, bool has_closed)
+{
+    struct listener_habit *habit = &port->habit;
+    if (habit->tested_id != 0 && has_closed)
+        give_verdict(habit, false);
+    else if (habit->verdict_at != 0 && loop_now() >= habit->verdict_at)
+        give_verdict(habit, listener_lookup_id(&port->address) == habit->tested_id);
+}
+
+static void report(struct port_watch *watch, const struct watched_port *port, bool appeared)
+{
     agent_log_printf(watch->config.log, LOG_LEVEL_DEBUG,
                      "agent: Service %s %s listening on port %u", port->service,
                      appeared ? "started" : "stopped", port->number);
     watch->config.changed(watch->config.context, port->service, appeared);
+}
+
+static void record(struct port_watch *watch, struct watched_port *port, enum place place)
+{
+    struct listener_habit *habit = &port->habit;
+    bool appeared = port->polled && place < port->place;
+    bool closed = port->polled && place > port->place;
+    port->polled = true;
+    port->place = place;
+    if (place != NOWHERE)
+        watch->idle_at = loop_now() + IDLE_AFTER_NS;
+    judge_listener(port, closed);
+    if (closed && habit->kind == LISTENER_ONE_SHOT) {
+        habit->gap_ends_at = loop_now() + GAP_MAX_NS;
+    } else if (appeared && habit->gap_ends_at != 0) {
+        habit->gap_ends_at = 0;
+    } else if (appeared || closed) {
+        report(watch, port, appeared);
+    } else if (habit->gap_ends_at != 0 && loop_now() >= habit->gap_ends_at) {
+        *habit = (struct listener_habit){};
+        report(watch, port, false);
+    }
 }
 
 /* Returns 0 or an errno. */
@@ -128,6 +183,37 @@ static void poll_ports(void *context)
     watch->warned |= refused;
 }
 
+/* --- the runs of checks --- */
+
+/* A command may connect to any port, but says nothing about one that has a check of its own. */
+static bool is_tested_by(const struct watched_port *port, const char *service, uint16_t number)
+{
+    return strcmp(port->service, service) == 0 &&
+           (number != 0 ? port->number == number : !port->is_requested);
+}
+
+void port_watch_begin_run(struct port_watch *watch, const char *service, uint16_t number)
+{
+    if (watch->descriptor < 0 && !watch->warned) /* The first run may precede the first poll. */
+        poll_ports(watch);
+    for (struct watched_port *port = watch->ports; port < watch->ports + watch->count; port++)
+        if (is_tested_by(port, service, number) && port->place != NOWHERE &&
+            port->habit.tested_id == 0)
+            port->habit.tested_id = listener_lookup_id(&port->address);
+}
+
+void port_watch_end_run(struct port_watch *watch, const char *service, uint16_t number)
+{
+    for (struct watched_port *port = watch->ports; port < watch->ports + watch->count; port++)
+        if (is_tested_by(port, service, number) && port->habit.tested_id != 0 &&
+            port->habit.verdict_at == 0) {
+            port->habit.verdict_at = loop_now() + SETTLE_NS;
+            if (timer_armed(&watch->timer.timer) &&
+                watch->timer.timer.deadline > port->habit.verdict_at)
+                loop_timer_set(&watch->timer, port->habit.verdict_at);
+        }
+}
+
 /* --- choosing the ports --- */
 
 /* Skips a port that the service already has, unless this is another address of it. */
@@ -153,7 +239,8 @@ static void keep_first_address(void *context, const struct endpoint *address)
 
 static void add_checked_port(struct port_watch *watch, const struct declared_check *check)
 {
-    struct watched_port port = {.service = check->service, .number = check->spec.port};
+    struct watched_port port = {
+        .service = check->service, .number = check->spec.port, .is_requested = true};
     if (endpoint_from_text(&port.check_host, check->spec.host, 0))
         port.exact = !endpoint_is_any(&port.check_host);
     else
@@ -217,6 +304,10 @@ void port_watch_take_over(struct port_watch *fresh, struct port_watch *old)
     poll_ports(fresh);
     if (old->descriptor >= 0)
         look_up_ports(old);
+    for (struct watched_port *port = fresh->ports; port < fresh->ports + fresh->count; port++)
+        for (size_t i = 0; i < old->count; i++)
+            if (is_tested_by(&old->ports[i], port->service, port->number))
+                port->habit = old->ports[i].habit;
 }
 
 bool port_watch_is_listening(const struct port_watch *watch, const char *service)

@@ -2,7 +2,11 @@
  *
  * It watches the published port of each service that has checks, and the ports that those checks
  * connect to. What it reports is only a hint: it cannot see a port behind NAT, and a listener may
- * belong to another program. */
+ * belong to another program.
+ *
+ * A one-shot listener, such as a loop around `nc -l`, closes after each connection, including that of
+ * a check. To report that would start another check, which finds the port closed. So the watch learns
+ * from each run whether the listener outlasts it, and ignores the brief gaps of one that does not. */
 #ifndef CHECKS_PORT_WATCH_H
 #define CHECKS_PORT_WATCH_H
 
@@ -40,6 +44,11 @@ void port_watch_free(struct port_watch *watch);
 /* Completes a reload, so that no change is missed and no warning repeated. `old` may report changes
  * one last time, and is not freed. */
 void port_watch_take_over(struct port_watch *fresh, struct port_watch *old);
+
+/* Announce each run of a service's check that connects to `port`, or with 0 of one that is a command. A
+ * run that is canceled needs no end. */
+void port_watch_begin_run(struct port_watch *watch, const char *service, uint16_t port);
+void port_watch_end_run(struct port_watch *watch, const char *service, uint16_t port);
 
 /* Returns whether the last poll found a listener on any port of the service. */
 bool port_watch_is_listening(const struct port_watch *watch, const char *service);
