@@ -75,17 +75,23 @@ def test_it_has_the_paths_of_the_package_that_it_replaces():
         assert output("dpkg-deb", "--field", path, field).strip() == "serf"
 
 
-def test_needrestart_defers_the_proxy_and_keeps_its_other_rules(tmp_path):
+@pytest.mark.parametrize("script_runs", [False, True])
+def test_needrestart_defers_the_proxy_and_deploys_and_keeps_its_other_rules(tmp_path, script_runs):
     """needrestart evaluates each file of conf.d as Perl, and matches the names of units against override_rc."""
     output("dpkg-deb", "--extract", package("cserf"), tmp_path)
     program = r"""our %nrconf = (override_rc => {qr(^dbus) => 0}); defined(do shift) or die "$@$!";
                   for my $unit (@ARGV) {
                       print "$unit\n" if grep { $unit =~ $_ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}};
                   }"""
-    deferred = ["dbus.service", "serf-proxy@web.service", "serf-proxy@customer-portal-staging.service"]
-    restarted = ["serf.service", "serf-proxy-render@web.service", "haproxy.service"]
-    rule = tmp_path / "etc/needrestart/conf.d/cserf.conf"
-    assert output("perl", "-e", program, rule, *deferred, *restarted).split() == deferred
+    deferred = ["dbus.service", "serf-proxy@web.service", "serf-proxy@customer-portal-staging.service", "serf-deploy@web.service"]
+    waiting = ["serf.service", "serf-catch-up@web.service"]
+    restarted = ["serf-proxy-render@web.service", "haproxy.service"]
+    rule, marker = tmp_path / "etc/needrestart/conf.d/cserf.conf", tmp_path / "run/serf-deploy/web/running"
+    rule.write_text(rule.read_text("ascii").replace("/run/", f"{tmp_path}/run/"), "ascii")
+    marker.parent.mkdir(parents=True)
+    if script_runs:
+        marker.touch()
+    assert output("perl", "-e", program, rule, *deferred, *waiting, *restarted).split() == deferred + waiting * script_runs
 
 
 def test_the_changelog_has_the_version_of_the_build():
