@@ -14,6 +14,8 @@ services:
       context: .
       dockerfile: Dockerfile
     image: cserf:0.17.0
+    # An agent that is stopping gives its jobs a minute, and then leaves the cluster.
+    stop_grace_period: 90s
     pull_policy: build
     hostname: seed
     environment:
@@ -23,6 +25,7 @@ services:
 
   member:
     image: cserf:0.17.0
+    stop_grace_period: 90s
     pull_policy: never
     depends_on: [seed]
     environment:

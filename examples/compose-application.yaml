@@ -8,6 +8,8 @@
 services:
   serf:
     image: cserf:0.17.0
+    # An agent that is stopping gives its jobs a minute, and then leaves the cluster.
+    stop_grace_period: 90s
     environment:
       # This opens the API to the project's network, so it needs the token. Do not publish the port.
       SERF_AGENT_RPC_ADDR: 0.0.0.0:7373

@@ -6,6 +6,8 @@
 services:
   serf:
     image: cserf:0.17.0
+    # An agent that is stopping gives its jobs a minute, and then leaves the cluster.
+    stop_grace_period: 90s
     environment:
       SERF_AGENT_RETRY_JOIN: serf
       SERF_AGENT_FAILOVER_TIME: 500ms
@@ -29,6 +31,7 @@ services:
   # The local agent for `serf render`. It declares no service, so it is not a backend.
   agent:
     image: cserf:0.17.0
+    stop_grace_period: 90s
     environment:
       SERF_AGENT_RETRY_JOIN: serf
       SERF_AGENT_FAILOVER_TIME: 500ms

@@ -50,9 +50,9 @@ void systemd_notify(struct systemd_notifier *notifier)
     else
         buffer_append_text(&status, "Shutting down");
     service_manager_notify(notifier->manager, service_state(lifecycle), buffer_text(&status));
-    if (lifecycle->phase == AGENT_STARTING) /* extend the start timeout well before it expires */
-        loop_timer_set(&notifier->timer,
-                       loop_now() + SERVICE_START_EXTENSION_S / 4 * NANOSECONDS_PER_S);
+    /* Extend systemd's timeout well before it expires. Jobs and leave_timeout limit a shutdown. */
+    if (lifecycle->phase == AGENT_STARTING || lifecycle->phase == AGENT_LEAVING)
+        loop_timer_set(&notifier->timer, loop_now() + SERVICE_EXTENSION_S / 4 * NANOSECONDS_PER_S);
 }
 
 void systemd_notify_reloading(struct systemd_notifier *notifier)

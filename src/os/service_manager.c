@@ -91,8 +91,8 @@ void service_manager_free(struct service_manager *manager)
 
 static void append_state(struct buffer *message, enum service_state state)
 {
-    if (state == SERVICE_STARTING)
-        buffer_printf(message, "EXTEND_TIMEOUT_USEC=%d000000\n", SERVICE_START_EXTENSION_S);
+    if (state == SERVICE_STARTING || state == SERVICE_STOPPING)
+        buffer_printf(message, "EXTEND_TIMEOUT_USEC=%d000000\n", SERVICE_EXTENSION_S);
     if (state == SERVICE_READY)
         buffer_append_text(message, "READY=1\n");
     if (state == SERVICE_RELOADING) /* Type=notify-reload needs the time */

@@ -8,15 +8,15 @@
 
 enum {
     SERVICE_STATUS_SIZE_MAX = 512, /* a longer status line is truncated */
-    SERVICE_START_EXTENSION_S = 60,
+    SERVICE_EXTENSION_S = 60,
 };
 
 enum service_state {
-    /* Extends the start timeout by SERVICE_START_EXTENSION_S; repeat it before that runs out. */
+    /* Extends the start timeout by SERVICE_EXTENSION_S; repeat it before that runs out. */
     SERVICE_STARTING,
     SERVICE_READY,
     SERVICE_RELOADING, /* until SERVICE_READY is sent again */
-    SERVICE_STOPPING,
+    SERVICE_STOPPING,  /* extends the stop timeout in the same way */
 };
 
 struct service_manager;

@@ -158,6 +158,15 @@ def test_stopping_is_sent_for_every_kind_of_shutdown(start, manager, how):
     assert agent.process.wait(AGREE_SECONDS) == (1 if how == "TERM" else 0)
 
 
+@pytest.mark.slow
+def test_a_long_shutdown_keeps_extending_the_stop_timeout(start, manager):
+    agent = start(manager.name, "-leave-timeout=40s", "-event-handler=member-leave=sleep 20")
+    manager.wait_line("READY")
+    agent.process.send_signal(signal.SIGINT)
+    for _ in range(2):
+        assert "EXTEND_TIMEOUT_USEC" in manager.wait(lambda message: "event handlers" in message["STATUS"], "it is waiting")
+
+
 def test_event_handlers_do_not_inherit_the_socket(start, manager, tmp_path):
     seen = tmp_path / "seen"
     start(manager.name, f"-event-handler=env >{seen}.new && mv {seen}.new {seen}")

@@ -70,7 +70,7 @@ TEST_F(each_state_has_its_lines, open_loop, close_loop)
     assert_in_range(microseconds, 1, loop_now() / 1000);
     assert_non_null(strstr(text, "\nSTATUS=Reloading"));
     service_manager_notify(manager, SERVICE_STOPPING, "Bye");
-    assert_string_equal(receive(listener), "STOPPING=1\nSTATUS=Bye");
+    assert_string_equal(receive(listener), "EXTEND_TIMEOUT_USEC=60000000\nSTOPPING=1\nSTATUS=Bye");
     service_manager_free(manager);
     close(listener);
 }
