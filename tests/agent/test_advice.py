@@ -283,20 +283,6 @@ def test_leave_refuses_the_name_of_another_member(cluster, own_name):
     assert agent.wait_exit() == 0
 
 
-def test_a_key_change_that_may_lock_members_out_needs_force_on_a_terminal(cluster):
-    keys = [run(OURS, "keygen").stdout.strip() for _ in range(2)]
-    agent = cluster.agent(OURS, "web-1", f"-encrypt={keys[0]}", profile="local")
-    lost = cluster.agent(OURS, "lost", f"-encrypt={keys[0]}", profile="local", join=[agent])
-    lost.kill()
-    cluster.wait_status("lost", "failed")
-    wait_until(lambda: agent.run("keys", f"-install={keys[1]}").returncode == 0,
-               "a key command does without the failed member")  # a member that just failed would still miss the change
-    status, text = on_a_terminal(agent, "keys", f"-use={keys[1]}")
-    assert status == 1 and "lost;" in text and "-force" in text
-    assert on_a_terminal(agent, "keys", "-force", f"-use={keys[1]}")[0] == 0
-    assert agent.run("keys", f"-use={keys[0]}").returncode == 0  # a script is not stopped
-
-
 def test_members_that_did_not_respond_are_listed_on_a_terminal(cluster):
     agent = cluster.agent(OURS, "web-1", "-event-handler=query:x=echo yes", profile="local")
     cluster.agent(OURS, "web-2", profile="local", join=[agent])

@@ -165,7 +165,8 @@ def test_a_machine_that_is_off_during_a_rotation_is_named_and_recovers_as_the_me
         set_up(machine, JOIN, KEY)
     second.power_off()
     for step, key in (("install", OTHER_KEY), ("use", OTHER_KEY), ("remove", KEY)):
-        assert "web-1" in first.must(f"sudo serf keys -{step}=- 2>&1", key)
+        assert first.run(f"sudo serf keys -{step}=-", key).returncode == (step != "install")
+        assert "web-1" in first.must(f"sudo serf keys -force -{step}=- 2>&1", key)
     second.boot()
     advised = re.findall(r'"(sudo serf keys \S+)"', refusal(second, JOIN, OTHER_KEY))
     assert advised == re.findall(r"\$ (.*)", code_block("encryption.md", "sudo serf keys -install"))

@@ -34,6 +34,10 @@ bool agent_keyring_add_encrypt_key(struct agent_keyring *keyring,
  * disk is slow, the answer is an error that is sent before the query's deadline. */
 void agent_keyring_save(struct agent_keyring *keyring, uint32_t query);
 
+/* Answers the query of restart_keys.h. */
+void agent_keyring_answer(const struct agent_keyring *keyring, const struct agent_config *settings,
+                          uint32_t query);
+
 /* Call after freeing the node. Waits for unsaved changes until `deadline` (loop_now time). */
 void agent_keyring_fini(struct agent_keyring *keyring, uint64_t deadline);
 
