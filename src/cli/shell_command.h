@@ -6,6 +6,9 @@
 #define CLI_SHELL_COMMAND_H
 
 #include "process_group.h"
+#include "time_units.h"
+
+constexpr int64_t COMMAND_TIMEOUT_DEFAULT_NS = NANOSECONDS_PER_MINUTE;
 
 #define COMMAND_TIMEOUT_NEGATIVE "-command-timeout must not be negative."
 

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, wait_until
+from agents import OURS, TIMEOUT_S, timeout_after, wait_until
 
 
 class Watch:
@@ -128,3 +128,12 @@ def test_a_command_that_hangs_ends_with_the_watch(agent, tmp_path, how):
     watch.process.send_signal(how)
     watch.process.wait(TIMEOUT_S)
     assert subprocess.run(["flock", "-w", "10", tmp_path / "lock", "true"]).returncode == 0
+
+
+@pytest.mark.slow
+def test_a_command_that_hangs_is_killed_after_a_minute_except_with_first_or_without_a_limit(agent):
+    hangs = "-exec=echo $SERF_EVENT; sleep 1000"
+    first, unlimited, limited = (watches(agent, *flags, hangs) for flags in (["-first"], ["-command-timeout=0"], []))
+    agent.cli("tags", "-set=role=db")
+    wait_until(lambda: limited.lines().count("member-update") == 2, "the next change is handled", timeout_after(60))
+    assert ["was killed after 1m0s" in "".join(watch.lines()) for watch in (first, unlimited, limited)] == [False, False, True]
