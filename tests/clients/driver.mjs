@@ -29,6 +29,7 @@ const commands = {
     cached: [...store.keys()].sort(),
     jobs: Object.fromEntries(Object.values(jobs).map((job) => [job.name, job.error?.code ?? job.running])),
   }),
+  counters: () => ({ queued: cluster.queued, reconnects: cluster.reconnects, hits: pages.hits, misses: pages.misses }),
   notes: (kind) => notes[kind] ?? [],
   get: (keys) => Promise.all(keys.map((key) => pages.get(key, () => readDatabase(key)))),
   get_failing: (key) => pages.get(key, fail),
@@ -77,6 +78,9 @@ const commands = {
   },
   answer(name) {
     cluster.answer(name, async (query) => `${query.text} from ${query.sender}`);
+  },
+  hang(name) {
+    cluster.answer(name, () => gate);
   },
   async ask(name, payload, { timeout, ...options }) {
     const responses = await cluster.ask(name, payload, { ...options, timeout: timeout && timeout * 1000 });

@@ -41,6 +41,9 @@ class Commands:
         return {"name": cluster.name, "connected": cluster.connected, "active": pages.active, "cached": sorted(store),
                 "jobs": {name: job.error.code if job.error else job.running for name, job in jobs.items()}}
 
+    def counters():
+        return {"queued": cluster.queued, "reconnects": cluster.reconnects, "hits": pages.hits, "misses": pages.misses}
+
     def notes(kind):
         return notes.get(kind, [])
 
@@ -105,6 +108,9 @@ class Commands:
     def answer(name):
         cluster.answer(name, lambda query: f"{query.text} from {query.sender}")
 
+    def hang(name):
+        cluster.answer(name, lambda query: gate.wait() and None)
+
     def ask(name, payload, options):
         return {response.member: response.error or response.text for response in cluster.ask(name, payload, **options)}
 
@@ -158,7 +164,7 @@ class Commands:
         threading.Thread(target=jobs[name].close).start()
 
     def close_and_die_in_background():
-        threading.Thread(target=Commands.invalidate_close_and_die, args=[[]]).start()
+        threading.Thread(target=lambda: (asyncio.run(cluster.aclose()), os._exit(0))).start()
 
     def invalidate_close_and_die(keys):
         Commands.invalidate(keys)

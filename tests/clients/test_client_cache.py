@@ -123,3 +123,18 @@ def test_a_failed_load_and_a_bad_key_are_the_callers_errors(apps, language, agen
             app(command, [42])
     assert app("status")["cached"] == []
     apps.warm("home")
+
+
+def test_the_counters_show_uncached_reads_the_queue_and_each_return_of_the_agent(apps, language, agent):
+    app = apps.start(language, agent)
+    app("subscribe", "reconnects with another filter, which does not count")
+    for _ in range(3):
+        app("get", ["home"])
+    assert app("counters") == {"queued": 0, "reconnects": 0, "hits": 2, "misses": 1}
+    agent.kill()
+    app.wait_status(connected=False)
+    app("get", ["home"])
+    app("invalidate", ["home", "about"])
+    assert app("counters") == {"queued": 2, "reconnects": 0, "hits": 2, "misses": 2}
+    restart(agent)
+    app.wait("counters", until=lambda counters: counters == {"queued": 0, "reconnects": 1, "hits": 2, "misses": 2})

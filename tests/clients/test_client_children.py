@@ -1,4 +1,4 @@
-"""Children of multiprocessing that import the application again, instead of being forked from it."""
+"""Children of multiprocessing are helpers, whether they are forked from the application or import it again."""
 
 import subprocess
 import sys
@@ -7,13 +7,17 @@ import textwrap
 import pytest
 
 from agents import TIMEOUT_S
-from client_apps import client_environment
+from client_apps import client_environment, run_script
 
 APPLICATION = """
 import cserf
 
 cluster = cserf.connect(standalone=True)
 job = cluster.job("report", lambda stopping: stopping.wait())
+cluster.answer("state", lambda query: "answer")
+
+def answers():
+    return cluster.ask("state", timeout=60)[0].error is None
 
 def is_candidate():
     return "closed" not in repr(job)
@@ -70,3 +74,27 @@ def test_so_does_one_that_the_main_module_or_the_fork_server_imports(tmp_path, m
 @pytest.mark.parametrize("parent, task", [("pass", "is_candidate"), ("import app", "stands_explicitly")])
 def test_a_child_is_a_candidate_if_it_does_more_than_repeat_its_parent(tmp_path, parent, task):
     assert output_of(tmp_path, "spawn", "", f"{parent}; print(ProcessPoolExecutor(1).submit(tasks.{task}).result())") == ["True"]
+
+
+@pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
+def test_an_answer_stays_in_the_parent(tmp_path, method):
+    main = "import app; print(app.answers(), ProcessPoolExecutor(1).submit(app.answers).result())"
+    assert output_of(tmp_path, method, "", main) == ["True", "False"]
+
+
+def test_a_servers_worker_inherits_an_answer_and_a_helper_can_register_its_own():
+    """The server runs in a child of multiprocessing, as one under test may."""
+    assert run_script("python", None, """
+        import multiprocessing, os, cserf
+
+        def serve():
+            cluster.answer("own", lambda query: "own")
+            if os.fork() == 0:
+                print(*(cluster.ask(name, timeout=60)[0].text or "none" for name in ("state", "own")), flush=True)
+                os._exit(0)
+            os.wait()
+
+        cluster = cserf.connect(standalone=True)
+        cluster.answer("state", lambda query: "state")
+        multiprocessing.get_context("fork").Process(target=serve).start()
+    """) == (["none own"], "")

@@ -31,7 +31,7 @@ def test_python_has_a_version_and_useful_representations_without_the_token(agent
 
 
 def test_the_python_client_has_no_syntax_or_annotation_that_version_3_9_would_refuse():
-    modules = sorted((REPOSITORY / "clients/python/cserf").glob("_[a-z]*.py"))
+    modules = sorted((REPOSITORY / "clients/python/cserf").glob("?[a-z]*.py"))
     assert modules
     for module in modules:
         source = module.read_text("utf-8")
@@ -42,7 +42,7 @@ def test_the_python_client_has_no_syntax_or_annotation_that_version_3_9_would_re
 def test_a_strict_typescript_application_compiles_and_disposes_of_its_cluster(tmp_path):
     link_node_packages(tmp_path, "lru-cache", "@types/node")
     shutil.copy(HERE / "typed_usage.mts", tmp_path)
-    options = "--strict --module nodenext --target esnext --lib es2025 --types node"
+    options = "--strict --exactOptionalPropertyTypes --module nodenext --target esnext --lib es2025 --types node"
     for command in [NODE_MODULES / ".bin/tsc", *options.split(), "typed_usage.mts"], ["node", "typed_usage.mjs"]:
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr

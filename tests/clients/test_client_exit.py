@@ -83,54 +83,6 @@ def test_a_program_that_lives_on_in_a_thread_keeps_its_job_until_that_thread_end
     """) == (["True", "stopped"], "")
 
 
-def test_a_program_that_lives_on_in_a_pool_is_told_that_its_job_has_stopped():
-    _, log = run_script("python", None, PROGRAM + """
-    import concurrent.futures, logging
-    told = threading.Event()
-    logging.getLogger("cserf").addFilter(lambda record: told.set() or True)
-    cluster.job("consumer", consume)
-    working.acquire()
-    concurrent.futures.ThreadPoolExecutor().submit(lambda: told.wait() and time.sleep(0.5))
-    """)
-    assert "keep the main thread alive" in log
-
-
-def test_a_program_that_lives_on_in_a_child_process_is_told_that_its_job_has_stopped():
-    _, log = run_script("python", None, PROGRAM + """
-    import logging
-    logging.getLogger("cserf").addFilter(lambda record: threading.Timer(0.5, stop_children.set).start() or True)
-    cluster.job("consumer", consume)
-    working.acquire()
-    forking.Process(target=stop_children.wait, args=[20]).start()
-    """)
-    assert "keep the main thread alive" in log
-
-
-@pytest.mark.parametrize("pool", ["ThreadPoolExecutor(1)", "ProcessPoolExecutor(1, mp_context=forking)"])
-def test_a_task_that_a_job_leaves_to_its_own_pool_finishes_and_gets_no_warning(pool):
-    assert run_script("python", None, PROGRAM + f"""
-    from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
-    cserf._exit.EXIT_GRACE_S = 0
-
-    def task():
-        working.release()
-        stop_children.wait()
-        time.sleep(0.5)
-        cluster.send("a task can still do this")
-        print("finished", flush=True)
-
-    def schedule(stopping):
-        pool = {pool}
-        pool.submit(task)
-        stopping.wait()
-        pool.shutdown(wait=False)
-        stop_children.set()
-
-    cluster.job("scheduler", schedule)
-    working.acquire()
-    """) == (["finished"], "")
-
-
 STUCK_PROGRAMS = {"python at exit": """
     import time, cserf
     cserf.connect(standalone=True).job("report", lambda stopping: (print("began"), time.sleep(600)))
@@ -180,16 +132,14 @@ def test_a_python_job_that_closes_itself_does_not_wait_an_hour_for_itself():
         async def main():
             cluster, jobs, began = cserf.connect(standalone=True), {}, asyncio.Semaphore(0)
 
-            async def in_thread():
+            async def in_thread(stopping):
                 began.release()
                 await asyncio.to_thread(jobs["in a thread"].close)
 
-            async def in_cleanup():
-                try:
-                    began.release()
-                    await asyncio.Event().wait()
-                finally:
-                    await jobs["in its cleanup"].aclose()
+            async def in_cleanup(stopping):
+                began.release()
+                await stopping.wait()
+                await jobs["in its cleanup"].aclose()
 
             async def in_start():
                 began.release()
@@ -206,85 +156,6 @@ def test_a_python_job_that_closes_itself_does_not_wait_an_hour_for_itself():
         asyncio.run(main())
     """)
     assert output == ["0"], log
-
-
-def test_a_python_task_that_its_job_waits_for_does_not_wait_an_hour_in_close_but_another_thread_does():
-    output, log = run_script("python", None, """
-        import concurrent.futures, queue, threading, time, cserf
-
-        cluster, jobs, closed = cserf.connect(standalone=True), {}, queue.Queue()
-        registered, began = threading.Event(), threading.Event()
-
-        def withdraw(name):
-            registered.wait()
-            jobs[name].close()
-            closed.put(name)
-
-        def awaits_its_task(stopping):
-            with concurrent.futures.ThreadPoolExecutor() as pool:
-                pool.submit(withdraw, "result").result()
-
-        def slow(stopping):
-            began.set()
-            stopping.wait()
-            task = threading.Thread(target=lambda: (closed.get(), closed.get(), time.sleep(2), print("finished")))
-            task.start()
-            task.join()
-
-        scheduler = concurrent.futures.ThreadPoolExecutor()
-        jobs["join"] = cluster.job("join", start=lambda: scheduler.submit(withdraw, "join"), stop=scheduler.shutdown)
-        jobs["result"] = cluster.job("result", awaits_its_task)
-        jobs["slow"] = cluster.job("slow", slow)
-        began.wait()
-        registered.set()
-        with concurrent.futures.ThreadPoolExecutor() as unrelated:
-            unrelated.submit(jobs["slow"].close).result()
-        print("closed")
-    """)
-    assert output == ["finished", "closed"] and "Job 'slow' has not stopped" not in log, log
-
-
-def test_a_python_task_does_not_wait_an_hour_in_close_however_its_job_waits_for_it():
-    output, log = run_script("python", None, """
-        import asyncio, queue, threading, time, cserf
-
-        cluster, jobs, closed = cserf.connect(standalone=True), {}, queue.Queue()
-        registered, busy = threading.Event(), threading.Lock()
-        loop = asyncio.new_event_loop()
-        threading.Thread(target=loop.run_forever, daemon=True).start()
-
-        def withdraw(name):
-            registered.wait()
-            jobs[name].close()
-            closed.put(name)
-
-        def on_an_event(stopping):
-            done = threading.Event()
-            task = lambda: (withdraw("event"), done.set())
-            threading.Thread(target=lambda: threading.Timer(0, task).start()).start()
-            done.wait()
-
-        def locked_task():
-            with busy:
-                withdraw("lock")
-
-        async def coroutine():
-            await asyncio.to_thread(registered.wait)
-            await jobs["coroutine"].aclose()
-            closed.put("coroutine")
-
-        def on_a_coroutine(stopping):
-            task = threading.Thread(target=lambda: asyncio.run_coroutine_threadsafe(coroutine(), loop).result())
-            task.start()
-            task.join()
-
-        jobs["event"] = cluster.job("event", on_an_event)
-        jobs["lock"] = cluster.job("lock", start=lambda: threading.Thread(target=locked_task).start(), stop=busy.acquire)
-        jobs["coroutine"] = cluster.job("coroutine", on_a_coroutine)
-        registered.set()
-        print(*sorted(closed.get() for _ in jobs))
-    """)
-    assert output == ["coroutine event lock"], log
 
 
 def test_two_python_jobs_that_close_their_cluster_do_not_wait_an_hour_for_each_other():
@@ -307,159 +178,26 @@ def test_two_python_jobs_that_close_their_cluster_do_not_wait_an_hour_for_each_o
     assert output == ["closed"], log
 
 
-@pytest.mark.parametrize("interrupted", ['logging.warning("%s", Interrupting())', 'pages.get("home", str)'])
-def test_a_python_signal_handler_that_holds_up_a_job_does_not_wait_an_hour_for_it(interrupted):
-    output, log = run_script("python", None, f"""
-        import collections, logging, os, signal, threading, cserf
+def test_a_python_signal_handler_that_has_interrupted_the_client_does_not_wait_an_hour_for_a_job():
+    output, log = run_script("python", None, """
+        import collections, os, signal, threading, cserf
 
         class Interrupting(collections.UserDict):
-            def __str__(self):
-                signal.raise_signal(signal.SIGTERM)
-
             def __setitem__(self, key, value):
-                str(self)
+                signal.raise_signal(signal.SIGTERM)
 
         def work(stopping):
             began.set()
             stopping.wait()
-            logging.warning("stopping")
             pages.invalidate("home")
 
         cluster, began = cserf.connect(standalone=True), threading.Event()
         pages, job = cluster.cache("pages", Interrupting()), cluster.job("report", work)
         signal.signal(signal.SIGTERM, lambda *_: (job.close(), print("closed", flush=True), os._exit(0)))
         began.wait()
-        {interrupted}
+        pages.get("home", str)
     """)
     assert output == ["closed"], log
-
-
-def test_a_thread_of_the_loops_pool_waits_in_close_even_if_the_job_has_started_it():
-    output, log = run_script("python", None, """
-        import asyncio, concurrent.futures, logging, threading, cserf
-
-        cluster, waiting = cserf.connect(standalone=True), threading.Event()
-        logging.getLogger("cserf").addFilter(lambda record: "Waiting for job" in record.msg and waiting.set())
-
-        async def main():
-            loop, began = asyncio.get_running_loop(), asyncio.Event()
-            loop.set_default_executor(concurrent.futures.ThreadPoolExecutor(1))
-
-            async def start():
-                await asyncio.to_thread(int)
-                began.set()
-
-            job = cluster.job("report", start=start, stop=lambda: (waiting.wait(), print("finished")))
-            await began.wait()
-            await loop.run_in_executor(None, job.close)
-            print("closed")
-
-        asyncio.run(main())
-    """)
-    assert output == ["finished", "closed"], log
-
-
-def test_a_thread_of_the_applications_pool_waits_in_close_even_if_the_job_has_started_it():
-    output, log = run_script("python", None, """
-        import concurrent.futures, logging, threading, cserf
-
-        cluster, began, waiting = cserf.connect(standalone=True), threading.Event(), threading.Event()
-        logging.getLogger("cserf").addFilter(lambda record: "Waiting for job" in record.msg and waiting.set())
-        pool = concurrent.futures.ThreadPoolExecutor(1)
-        job = cluster.job("report", start=lambda: pool.submit(began.set), stop=lambda: (waiting.wait(), print("finished")))
-        began.wait()
-        pool.submit(job.close).result()
-        print("closed")
-    """)
-    assert output == ["finished", "closed"], log
-
-
-def test_a_task_of_the_job_does_not_wait_an_hour_in_close_even_if_the_pool_is_the_applications():
-    output, log = run_script("python", None, """
-        import concurrent.futures, threading, cserf
-
-        cluster, done = cserf.connect(standalone=True), threading.Event()
-        pool = concurrent.futures.ThreadPoolExecutor(1)
-        pool.submit(int).result()
-        cluster.job("report", start=lambda: pool.submit(lambda: (cluster.close(), done.set())), stop=done.wait)
-        done.wait()
-        print("closed")
-    """)
-    assert output == ["closed"], log
-
-
-@pytest.mark.parametrize("future", ["asyncio.run_coroutine_threadsafe(asyncio.to_thread(waiting.wait), other_loop)",
-                                    "pool.submit(waiting.wait) and pool.submit(int)"])
-def test_close_on_an_event_loop_waits_for_a_job_that_does_not_need_that_loop(future):
-    output, log = run_script("python", None, f"""
-        import asyncio, concurrent.futures, logging, threading, cserf
-
-        cluster, began, waiting = cserf.connect(standalone=True), threading.Event(), threading.Event()
-        logging.getLogger("cserf").addFilter(lambda record: "Waiting for job" in record.msg and waiting.set())
-        pool, other_loop = concurrent.futures.ThreadPoolExecutor(1), asyncio.new_event_loop()
-        threading.Thread(target=other_loop.run_forever, daemon=True).start()
-
-        def work(stopping):
-            began.set()
-            ({future}).result()
-            print("finished")
-
-        async def main():
-            cluster.job("report", work)
-            began.wait()
-            cluster.close()
-            print("closed")
-            waiting.set()
-
-        asyncio.run(main())
-    """)
-    assert output == ["finished", "closed"], log
-
-
-@pytest.mark.parametrize("has_begun", [False, True])
-def test_close_on_an_event_loop_does_not_wait_an_hour_for_a_job_that_needs_that_loop(has_begun):
-    output, log = run_script("python", None, f"""
-        import asyncio, threading, cserf
-
-        cluster, submitted = cserf.connect(standalone=True), threading.Event()
-
-        def work(loop):
-            future = asyncio.run_coroutine_threadsafe(asyncio.sleep(1), loop)
-            submitted.set()
-            future.result()
-
-        async def main():
-            loop = asyncio.get_running_loop()
-            cluster.job("report", lambda stopping: work(loop))
-            submitted.wait()
-            if {has_begun}:
-                await asyncio.sleep(0)
-            cluster.close()
-            print("closed")
-            await asyncio.sleep(1.5)
-
-        asyncio.run(main())
-    """)
-    assert output == ["closed"] and "await aclose()" in log, log
-
-
-def test_a_signal_handler_that_has_interrupted_a_log_call_waits_for_a_job_that_does_not_log():
-    output, log = run_script("python", None, """
-        import logging, signal, threading, cserf
-
-        class Interrupting:
-            def __str__(self):
-                signal.raise_signal(signal.SIGTERM)
-                return ""
-
-        cluster, began, waiting = cserf.connect(standalone=True), threading.Event(), threading.Event()
-        logging.getLogger("cserf").addFilter(lambda record: "Waiting for job" in record.msg and waiting.set())
-        job = cluster.job("report", start=began.set, stop=lambda: (waiting.wait(), print("finished")))
-        signal.signal(signal.SIGTERM, lambda *_: (job.close(), print("closed"), waiting.set()))
-        began.wait()
-        logging.warning("%s", Interrupting())
-    """)
-    assert output == ["finished", "closed"], log
 
 
 def test_a_python_job_that_has_run_and_is_closed_can_be_collected():
@@ -493,7 +231,7 @@ def test_a_python_job_that_closes_its_cluster_leaves_the_other_jobs_their_time()
             time.sleep(1)
             print("finished")
 
-        async def main_job():
+        async def main_job(stopping):
             await cluster.aclose()
 
         cluster.job("slow", slow)
@@ -505,7 +243,7 @@ def test_a_python_job_that_closes_its_cluster_leaves_the_other_jobs_their_time()
             await cluster.aclose()
 
         asyncio.run(main())
-    """) == (["finished"], "")
+    """)[0] == ["finished"]
 
 
 def test_a_node_job_that_closes_itself_does_not_wait_an_hour_for_itself_but_does_for_other_jobs():

@@ -214,7 +214,7 @@ def test_threads_and_coroutines_share_a_load_but_none_waits_for_its_own_thread()
         cserf._loads.TURN_S = 3600
         (loader,) = await read()
         threads = [asyncio.ensure_future(asyncio.to_thread(pages.get, "home", None)) for _ in range(3)]
-        while len(pages._tickets["home"].turn._ended._waiters) < 3:
+        while len(pages._tickets["home"].turn.ended._cond._waiters) < 3:
             await asyncio.sleep(0.01)
         assert pages.get("home", lambda: "page") == "page"
         assert await asyncio.gather(*threads) == ["page"] * 3

@@ -18,6 +18,8 @@ def test_events_and_queries_cross_languages(apps, language, agent, neighbor):
     receiver.wait("notes", name, until=lambda notes: sorted(notes) == ["", "\0\xff\n", "text"])
     assert sender("ask", name, "€", {"nodes": ["web-2", "web-9"], "timeout": TIMEOUT_S}) == {
         "web-2": "€ from web-1", "web-9": "gone"}
+    for app in sender, receiver:
+        app("hang", "other")
     assert sender("ask", "other", "", {"timeout": 0.2}) == {"web-1": "timeout", "web-2": "timeout"}
     assert sender("ask", name, "", {"nodes": []}) == {}
     assert sender("ask", name, "", {"tags": {"role": "db"}}) == {}
@@ -35,7 +37,7 @@ def test_a_burst_of_events_beyond_the_rate_limit_arrives_whole_and_once(apps, la
 
 def test_a_query_can_outlast_the_time_after_which_a_silent_agent_counts_as_hung(apps, language, agent):
     app = apps.start(language, agent)
-    app("subscribe", "size")
+    app("hang", "size")
     assert app("ask", "size", "", {"timeout": 6}) == {"web-1": "timeout"}
 
 

@@ -5,10 +5,10 @@
 "use strict";
 
 const { BusyError, CserfError, TooLargeError, isRetryable } = require("./errors.js");
+const { abortable } = require("./timers.js");
 const { Window } = require("./window.js");
 
-/** @import { Agent } from "./agent.js" */
-/** @import { Standalone } from "./standalone.js" */
+/** @import { AnyAgent } from "./agent.js" */
 /** @typedef {{ path: string, body: Buffer, queuedAt: number, isInFlight: boolean, accepted: PromiseWithResolvers<void> }} Entry */
 
 const SEND_TIMEOUT_MS = 5000;
@@ -22,25 +22,29 @@ class Sender {
   #closed = false;
   #window;
 
-  /** @param {Agent | Standalone} agent */
+  /** @param {AnyAgent} agent */
   constructor(agent) {
     this.#window = new Window(agent, () => this.#sendWaiting());
   }
 
-  get isIdle() {
-    return this.#queue.size === 0;
+  get queued() {
+    return this.#queue.size;
   }
 
-  /** @param {string} path @param {Buffer} body */
-  send(path, body) {
+  /** @param {string} path @param {Buffer} body @param {AbortSignal} [signal] */
+  async send(path, body, signal) {
     if (this.#closed) throw closedError();
     if (this.#queue.size >= QUEUED_EVENTS_MAX) throw new BusyError(`${QUEUED_EVENTS_MAX} events are already waiting`, "busy");
-    if (this.isIdle) this.#tryingSince = undefined;
+    if (this.queued === 0) this.#tryingSince = undefined;
     /** @type {Entry} */
     const entry = { path, body, queuedAt: performance.now(), isInFlight: false, accepted: Promise.withResolvers() };
     this.#queue.add(entry);
     this.#sendWaiting();
-    return entry.accepted.promise;
+    try {
+      await abortable(entry.accepted.promise, signal);
+    } finally {
+      this.#finish(entry, undefined); // After an abort, it is neither sent nor repeated.
+    }
   }
 
   /** Resolves once each of the events that are queued now has been accepted, or has failed. */

@@ -21,20 +21,37 @@ function backOff(failures, signal) {
 }
 
 /**
- * Resolves like `promise`, or to undefined after the timeout.
+ * Settles like `promise`, or resolves to undefined after the timeout, or rejects with the signal's reason.
  * @template T
- * @param {number} timeoutMs @param {Promise<T>} promise
+ * @param {number} timeoutMs @param {Promise<T>} promise @param {AbortSignal} [signal]
  * @returns {Promise<T | undefined>}
  */
-function within(timeoutMs, promise) {
+function within(timeoutMs, promise, signal) {
   return new Promise((resolve, reject) => {
     // After the event loop was blocked, timers fire before the waiting input is read. Without
     // setImmediate, the application's own stall would look like a hung agent.
     const timer = setTimeout(() => setImmediate(resolve, undefined), timeoutMs);
-    promise.then(resolve, reject).finally(() => clearTimeout(timer));
+    abortable(promise, signal).then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }
 
+/**
+ * Settles like `promise`, unless the signal aborts first.
+ * @template T
+ * @param {Promise<T>} promise @param {AbortSignal | undefined} signal
+ * @returns {Promise<T>}
+ */
+function abortable(promise, signal) {
+  if (!signal) return promise;
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort);
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}
+
+exports.abortable = abortable;
 exports.backOff = backOff;
 exports.backoffMs = backoffMs;
 exports.within = within;

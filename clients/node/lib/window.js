@@ -6,8 +6,7 @@
 const { TooLargeError, toCserfError } = require("./errors.js");
 const { backoffMs } = require("./timers.js");
 
-/** @import { Agent } from "./agent.js" */
-/** @import { Standalone } from "./standalone.js" */
+/** @import { AnyAgent } from "./agent.js" */
 
 const WINDOW_SIZE = 256;
 const BUSY_FAILURES_MAX = 2; // A busy agent's queue drains all the time, so a long pause would waste its capacity.
@@ -21,7 +20,7 @@ class Window {
   #agent;
   #onResume;
 
-  /** @param {Agent | Standalone} agent @param {() => void} onResume Is called at the end of a pause. */
+  /** @param {AnyAgent} agent @param {() => void} onResume Is called at the end of a pause. */
   constructor(agent, onResume) {
     this.#agent = agent;
     this.#onResume = onResume;

@@ -1,8 +1,8 @@
-"""Keeps jobs out of the children of multiprocessing that are not forked from their parent.
+"""Keeps jobs and answers out of the children of multiprocessing, which are helpers without the application's state.
 
 With the start methods "spawn" and "forkserver", a child imports the application's modules again, and so
-repeats their calls of job(). As after a fork, such a job belongs to the parent. The workers of some web
-servers are started in the same way, but they are meant to be candidates.
+repeats their calls of job() and answer(). As after a fork, those belong to the parent. The workers of some
+web servers are started in the same way, but they are meant to take part.
 """
 
 from __future__ import annotations
@@ -30,8 +30,14 @@ def is_importing() -> bool:
     return any(_module(frame) in ("importlib._bootstrap", "_frozen_importlib") for frame in _stack())
 
 
-def belongs_to_parent(job_name: str) -> bool:
-    """Whether the current call of job() only repeats that of the parent. If not, later children learn of it."""
+def is_forking_helper() -> bool:
+    """Whether multiprocessing has made the current fork. A server that runs in one of its children forks by itself."""
+    modules = (module for module in map(_module, _stack()) if module.startswith("multiprocessing."))
+    return next(modules, "") == "multiprocessing.popen_fork"
+
+
+def belongs_to_parent(call: str) -> bool:
+    """Whether the current call, such as "job NAME", only repeats that of the parent. If not, later children learn of it."""
     import multiprocessing  # See call_before_pools_are_joined() for why this is not imported earlier.
 
     stack = _stack()
@@ -41,7 +47,7 @@ def belongs_to_parent(job_name: str) -> bool:
         return True
     # Every child gets a copy of this dictionary before it runs its function.
     inherited = getattr(multiprocessing.current_process(), "_config", {})
-    key = f"cserf job {job_name}"
+    key = f"cserf {call}"
     is_server = any(_module(frame).partition(".")[0] in SERVERS for frame in own)
     if is_import and not is_server and multiprocessing.parent_process() and inherited.get(key, os.getpid()) != os.getpid():
         return True

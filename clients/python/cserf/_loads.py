@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import threading
 import time
-from concurrent.futures import Future, wait
 from typing import Any
+
+from ._threads import Signal
 
 TURN_S = 5  # how long readers wait for a shared load, before one of them starts another
 TURNS_MAX = 4  # how many loads a reader waits for, before it calls its own loader regardless
@@ -19,22 +19,11 @@ class Turn:
 
     def __init__(self) -> None:
         self.thread = threading.get_ident()
+        self.ended = Signal()
         self._deadline = time.monotonic() + TURN_S
-        self._ended: Future[None] = Future()
-        self._ended.set_running_or_notify_cancel()  # From now on, no waiter can cancel it for the others.
 
-    def end(self) -> None:
-        self._ended.set_result(None)
-
-    def wait(self) -> None:
-        wait([self._ended], max(self._deadline - time.monotonic(), 0))
-
-    async def wait_async(self) -> None:
-        ended = asyncio.wrap_future(self._ended)
-        try:
-            await asyncio.wait([ended], timeout=max(self._deadline - time.monotonic(), 0))
-        finally:
-            ended.cancel()
+    def time_left(self) -> float:
+        return max(self._deadline - time.monotonic(), 0)
 
 
 class Ticket:
@@ -52,7 +41,7 @@ class Ticket:
 
     def pass_turn(self, turn: Turn | None) -> None:
         if self.turn:
-            self.turn.end()
+            self.turn.ended.set()
         self.turn = turn
 
 

@@ -37,7 +37,7 @@ class Query(_Message):
 
 @dataclass(frozen=True)
 class Response(_Message):
-    """A member's answer. If it gave none, `error` is "timeout", "no-response" or "gone"."""
+    """A member's answer. If it gave none, `error` is "no-response", "timeout" or "gone"."""
 
     member: str
     error: str | None

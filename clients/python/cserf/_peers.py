@@ -6,10 +6,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
 
-from ._agent import Agent
+from ._agent import AnyAgent
 from ._listeners import Listeners
 from ._messages import Record
-from ._standalone import Standalone
 from ._threads import lock
 from ._watch import Watch
 
@@ -39,7 +38,7 @@ def _peer(member: Record) -> Peer:
 class Peers:
     """The live members that match a filter, including the local one. See Cluster.peers()."""
 
-    def __init__(self, agent: Agent | Standalone, target: str, listeners: Listeners) -> None:
+    def __init__(self, agent: AnyAgent, target: str, listeners: Listeners) -> None:
         self._by_name: dict[str, Peer] = {}
         self._listeners = listeners
         self._reported_state = "disconnected"

@@ -14,10 +14,9 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator
 
-from ._agent import Agent
+from ._agent import Agent, AnyAgent
 from ._connection import SILENCE_TIMEOUT_S, Connection
 from ._errors import CserfError, UnavailableError, to_cserf_error
-from ._standalone import Standalone
 from ._threads import lock, spawn_soon, threads_deferred
 
 POLL_INTERVAL_S = 1
@@ -28,11 +27,8 @@ Done = Callable[["CserfError | None"], None]
 class Pipeline:
     """No method blocks. Callers hold the lock, and so does the thread when it calls `done`."""
 
-    def __init__(self, agent: Agent | Standalone) -> None:
+    def __init__(self, agent: AnyAgent) -> None:
         self._agent = agent
-
-    def start(self) -> None:
-        """A forked child calls this again, and leaves the pending requests to its parent."""
         self._changed = threading.Condition(lock)
         self._connection: Connection | None = None
         self._queued: list[tuple[bytes, Done]] = []  # not yet given to a connection
@@ -41,15 +37,15 @@ class Pipeline:
         self._silent_since = 0.0
         self._is_batching = False
         self._closed = False
-        if isinstance(self._agent, Agent):
-            spawn_soon("pipeline", self._run, self._agent, os.getpid())
+        if isinstance(agent, Agent):
+            spawn_soon("pipeline", self._run, agent, os.getpid())
 
     def post(self, target: str, body: bytes, done: Done) -> None:
         """Makes a request once, and calls `done` with the error or None. Raises instead if the request
         is invalid. Without an agent or without threads, it finishes the request before it returns."""
         if self._closed:
             raise CserfError("cannot send: the cluster has been closed", "closed")
-        if isinstance(self._agent, Standalone) or threads_deferred.is_set():
+        if not isinstance(self._agent, Agent) or threads_deferred.is_set():
             self._agent.post(target, body)
             done(None)
             return

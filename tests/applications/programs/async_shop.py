@@ -20,13 +20,8 @@ async def wait_while_held():
 
 async def consume_one():
     shop.record("begin")
-    try:
-        await asyncio.sleep(0.2)
-    except asyncio.CancelledError:
-        await asyncio.sleep(0.2)  # Cleaning up needs the event loop too.
-        await wait_while_held()
-        shop.record("end")
-        raise
+    await asyncio.sleep(0.2)
+    await wait_while_held()
     shop.record("end")
 
 

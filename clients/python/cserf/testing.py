@@ -1,0 +1,94 @@
+"""A cluster of several members in memory, for an application's tests.
+
+    with MemoryCluster() as members:
+        first, second = create_app(members.connect("web-1")), create_app(members.connect("web-2"))
+        members.stop(members.runner("consumer"))
+
+It has the agent's default size limits. It has no latency, partitions or health checks.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+
+from ._cluster import Cluster
+from ._memory import Member, Network
+from ._threads import lock
+from ._watch import DISCONNECTED
+
+__all__ = ["MemoryCluster"]
+
+
+class MemoryCluster:
+    """An invalidation has reached every cache when invalidate() returns. Callbacks and jobs still run in the background."""
+
+    def __init__(self) -> None:
+        self._network = Network()
+        self._clusters: list[Cluster] = []
+
+    def connect(self, name: str, *, tags: Mapping[str, str] | None = None, services: Mapping[str, int] | None = None) -> Cluster:
+        """Returns what cserf.connect() would on the member `name`. The first call for a name starts that member, with
+        these tags and the ports of these healthy services. Each further call stands for another of its processes."""
+        with lock:
+            member = self._network.members.get(name)
+            if member and (tags or services):
+                raise ValueError(f"the member {name!r} is running already; give its tags and services in the first call")
+            self._clusters.append(Cluster(member or Member(self._network, name, tags, services)))
+            return self._clusters[-1]
+
+    def runner(self, job: str, timeout: float = 10) -> str:
+        """Waits until the job runs, and returns the name of its member. Raises TimeoutError after `timeout` seconds."""
+        def find() -> list[str]:
+            return [each.member.name for each in self._network.candidates if each.job == job and each.role == "running"]
+
+        with lock:
+            if not self._network.changed.wait_for(find, timeout):
+                raise TimeoutError(f"the job {job!r} has no runner after {timeout:g} s")
+            return find()[0]
+
+    def stop(self, name: str, timeout: float = 10) -> None:
+        """Shuts a member's agent down. Its jobs move once their work has returned, and its processes then have no agent.
+        Raises TimeoutError if that takes more than `timeout` seconds."""
+        def working() -> list[str]:
+            return [each.job for each in network.candidates if each.member is member and each.role != "standby"]
+
+        network = self._network
+        with lock:
+            if not (member := network.members.get(name)):
+                raise ValueError(f"no running member is named {name!r}")
+            member.is_leaving = True
+            network.assign_jobs()
+            if not network.changed.wait_for(lambda: not working(), timeout):
+                raise TimeoutError(f"the job {working()[0]!r} on {name!r} has not stopped after {timeout:g} s")
+            network.members.pop(name, None)
+            network.candidates = {each: reason for each, reason in network.candidates.items() if each.member is not member}
+            for watch in list(member.watches):
+                watch.deliver(DISCONNECTED)
+            network.announce()
+
+    def close(self) -> None:
+        """Closes all that connect() has returned."""
+        for cluster in self._clusters:
+            cluster.close()
+
+    async def arunner(self, job: str, timeout: float = 10) -> str:
+        return await asyncio.to_thread(self.runner, job, timeout)
+
+    async def astop(self, name: str, timeout: float = 10) -> None:
+        await asyncio.to_thread(self.stop, name, timeout)
+
+    async def aclose(self) -> None:
+        await asyncio.gather(*(cluster.aclose() for cluster in self._clusters))
+
+    def __enter__(self) -> MemoryCluster:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> MemoryCluster:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.aclose()
