@@ -7,6 +7,7 @@ import asyncio
 import threading
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from contextvars import copy_context
 from functools import partial
 from typing import Any
 
@@ -21,13 +22,17 @@ async def lifespan(app: FastAPI) -> AsyncIterator[None]:
     loop = asyncio.get_running_loop()
 
     def run_scheduler(task: Callable[[], Any], stopping: threading.Event, **schedule: object) -> None:
+        def run_task() -> None:
+            asyncio.run_coroutine_threadsafe(task(), loop).result()
+
         scheduler = BackgroundScheduler()
-        scheduler.add_job(lambda: asyncio.run_coroutine_threadsafe(task(), loop).result(), "cron", name=task.__name__, **schedule)
+        # In the job's context, a task that calls aclose() does not wait for itself.
+        scheduler.add_job(copy_context().run, "cron", [run_task], name=task.__name__, **schedule)
         scheduler.start()
         stopping.wait()
         scheduler.shutdown()  # waits for the running task
 
-    async with cserf.connect() as cluster:
+    async with await cserf.aconnect() as cluster:
         cluster.job("reminders", partial(run_scheduler, send_reminders, second="*"))
         cluster.job("report", partial(run_scheduler, send_report, minute="*/5"))
         yield

@@ -1,7 +1,7 @@
-"""APScheduler with a job for each task, so that no run of a task overlaps with another in a planned move.
+"""APScheduler in one process of the cluster. Import this module in your web server, such as gunicorn.
 
-Each job moves once its own task has finished. With both tasks in one such job, the reminders would pause for as
-long as the report takes."""
+Each task has a job of its own, which moves once that task has finished, so no run overlaps with another. With both
+tasks in one job, the reminders would pause for as long as the report takes."""
 
 import threading
 from collections.abc import Callable
@@ -13,7 +13,7 @@ from shop import send_reminders, send_report  # type: ignore[import]
 
 
 def run_scheduler(task: Callable[[], object], stopping: threading.Event, **schedule: object) -> None:
-    scheduler = BackgroundScheduler()
+    scheduler = BackgroundScheduler()  # a new one each time, because the job can return to this process
     scheduler.add_job(task, "cron", **schedule)
     scheduler.start()
     stopping.wait()

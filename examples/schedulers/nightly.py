@@ -3,12 +3,13 @@
 If a run was due while the job had no runner, the next runner makes up for it once, if it is at most an hour late.
 A run counts as done once it has begun, so one that a crash interrupts is not repeated.
 
-The code is the source of the tasks, and only the time of each one's next run is read back. A stored task that
-`run_scheduler` does not list is removed, so do not share the table `apscheduler_jobs` with another scheduler."""
+Each task has a job and a table of its own. The code is the source of the task, and only the time of its next run is
+read back, unless the schedule has changed."""
 
 import threading
 from collections.abc import Callable
 from datetime import datetime, timezone
+from functools import partial
 from typing import Any
 
 import cserf
@@ -37,24 +38,15 @@ class Store(SQLAlchemyJobStore):  # type: ignore[misc]
             raise
 
 
-def run_scheduler(stopping: threading.Event) -> None:
-    def ensure_task(task: Callable[[], object], **schedule: object) -> None:
-        key = f"{task.__name__} at {sorted(schedule.items())}"
-        while key in keys:  # Two modules can have functions of the same name.
-            key += "+"
-        keys.add(key)
-        due = stored.pop(key, None)
-        resumed = {"next_run_time": datetime.fromtimestamp(due, timezone.utc)} if due else {}
-        scheduler.add_job(task, "cron", **schedule, **resumed, id=key, replace_existing=True)
-
-    store = Store(DATABASE_URL, engine_options={"pool_pre_ping": True})
+def run_scheduler(table: str, task: Callable[[], object], stopping: threading.Event, **schedule: object) -> None:
+    store = Store(DATABASE_URL, tablename=table, engine_options={"pool_pre_ping": True})
     scheduler = BackgroundScheduler(jobstores={"default": store}, job_defaults={"misfire_grace_time": 3600, "coalesce": True})
     scheduler.start(paused=True)
     try:
-        stored = store.next_runs()
-        keys: set[str] = set()
-        ensure_task(send_reminders, minute=30)
-        ensure_task(send_report, hour=3)
+        stored, key = store.next_runs(), str(sorted(schedule.items()))
+        due = stored.pop(key, None)
+        resumed = {"next_run_time": datetime.fromtimestamp(due, timezone.utc)} if due else {}
+        scheduler.add_job(task, "cron", **schedule, **resumed, id=key, replace_existing=True)
         for obsolete in stored:
             scheduler.remove_job(obsolete)
         scheduler.resume()
@@ -64,8 +56,9 @@ def run_scheduler(stopping: threading.Event) -> None:
                 raise RuntimeError("the scheduler cannot use its database") from store.error
     finally:
         scheduler.remove_jobstore("default")  # APScheduler would otherwise mark a run as done that falls due as it stops.
-        scheduler.shutdown(wait=False)  # Python waits for the running tasks before it exits.
+        scheduler.shutdown()  # waits for the running task
 
 
 cluster = cserf.connect()
-cluster.job("scheduler", run_scheduler)
+cluster.job("reminders", partial(run_scheduler, "reminders_schedule", send_reminders, minute=30))
+cluster.job("report", partial(run_scheduler, "report_schedule", send_report, hour=3))

@@ -1,4 +1,4 @@
-"""The README's lines for Python, with a long task and one that is due every second."""
+"""The README's lines for Python, with a task that is due every second, and takes as long as the test holds it."""
 
 import contextlib
 import sys
@@ -11,7 +11,7 @@ from agents import OURS, TIMEOUT_S, wait_until
 from deployment import replaced
 from http_api import Api
 from manual import code_block
-from task_ledger import TaskLedger, replica_of
+from task_ledger import replica_of
 
 pytestmark = pytest.mark.unsanitized
 
@@ -32,34 +32,32 @@ signal.pause()
 """
 
 
-def test_the_scheduler_stays_in_a_scale_up_and_moves_while_its_long_task_finishes(cluster, deployment):
+def test_the_scheduler_stays_in_a_scale_up_and_moves_once_its_long_task_has_finished(cluster, deployment):
     def add(name):
         agent = cluster.grow(OURS, name, join=cluster.agents[:1])
         replica = deployment.start_beside(agent, (sys.executable, "app.py"))
-        wait_until(lambda: "job:scheduler" in agent.members()[name]["tags"], f"{name} is a candidate")
+        wait_until(lambda: "job:report" in agent.members()[name]["tags"], f"{name} is a candidate")
         return replica
-    tasks = 'second="*"); scheduler.add_job(shop.send_reminders, "cron", second="*"'
-    example = replaced(code_block("../README.md", "cserf.connect()"), 'minute="*/5"', tasks)
+    example = replaced(code_block("../README.md", "cserf.connect()"), 'minute="*/5"', 'second="*"')
     deployment.write("app.py", APPLICATION.format(example=example))
-    deployment.write("hold", "")
-    (deployment.directory / "reminders").mkdir()
-    reports, reminders = deployment.ledger, TaskLedger(deployment.directory / "reminders")
-    name, preferred = sorted(("web-1", "web-2"), key=lambda name: sha256(f"scheduler\n{name}".encode()).digest())
+    reports = deployment.ledger
+    name, preferred = sorted(("web-1", "web-2"), key=lambda name: sha256(f"report\n{name}".encode()).digest())
     old = add(name)
-    runner = reminders.wait_runner(tasks=1)
+    runner = reports.wait_runner(tasks=1)
     new = add(preferred)
-    assert reminders.wait_runner(tasks=6) == runner
+    assert reports.wait_runner(tasks=4) == runner
 
+    deployment.write("hold", "")
+    wait_until(lambda: reports.entries()[-1] == [runner, "begin"], "a report is running")
     old.agent.cli("maint", "-enable")
-    assert replica_of(reminders.wait_runner(other_than=[name])) == preferred
-    reminders.assert_no_overlap()
-    new.kill()  # Only the old replica's task is left to invalidate the page.
     old.process.terminate()
     time.sleep(HOLD_S)
+    assert reports.entries()[-1] == [runner, "begin"]
     with contextlib.closing(Api(new.agent).watch("?event=invalidate:pages")) as watcher:
         (deployment.directory / "hold").unlink()
         while watcher.next("user")["payload"] != "report":
             pass
     assert old.process.wait(TIMEOUT_S) == 0
-    assert [runner, "end"] in reports.entries()
-    assert "Stopped all jobs" not in old.log() and "may run twice" not in old.log()
+    assert replica_of(reports.wait_runner(other_than=[name], tasks=1)) == preferred
+    reports.assert_no_overlap()
+    assert "may run twice" not in old.log()

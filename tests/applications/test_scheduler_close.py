@@ -37,9 +37,9 @@ asyncio.run(serve())
 """
 
 
-def python(name, deployment, task):
+def python(deployment, task):
     tasks = f"def send_report(): {task}\nsend_reminders = shop.send_reminders"
-    source = replaced(replaced(example(name), SHOP, THREADS + tasks), 'minute="*/5"', EVERY_SECOND)
+    source = replaced(replaced(example("job_per_task.py"), SHOP, THREADS + tasks), 'minute="*/5"', EVERY_SECOND)
     deployment.write("app.py", source + "while True: signal.pause()\n")
     return sys.executable, "app.py"
 
@@ -83,8 +83,7 @@ def wait_step(deployment, step):
 
 
 CLOSING_TASKS = {
-    "one scheduler": lambda deployment: python("scheduler.py", deployment, "close()"),
-    "a job per task": lambda deployment: python("job_per_task.py", deployment, "close()"),
+    "a job per task": lambda deployment: python(deployment, "close()"),
     "FastAPI, blocking": lambda deployment: fastapi(deployment, "close()"),
     "FastAPI, awaiting": lambda deployment: fastapi(deployment, "await aclose()"),
     "node-cron": lambda deployment: node_cron(deployment, "await close();"),
@@ -100,7 +99,7 @@ def test_a_task_that_closes_the_cluster_does_not_wait_an_hour_for_itself(cluster
 
 
 CLOSING_HANDLERS = {
-    "a job per task": lambda deployment: python("job_per_task.py", deployment, "shop.send_report()"),
+    "a job per task": lambda deployment: python(deployment, "shop.send_report()"),
     "FastAPI": lambda deployment: fastapi(deployment, "await async_shop.send_report()", "asyncio.ensure_future(aclose())"),
     "node-cron": lambda deployment: node_cron(deployment, "await shop.sendReport();"),
 }

@@ -29,14 +29,9 @@ def reminders(deployment):
     return TaskLedger(deployment.directory / "reminders")
 
 
-def one_scheduler(deployment):
-    deployment.write("app.py", replaced(example("scheduler.py"), 'minute="*/5"', EVERY_SECOND) + WSGI_APPLICATION)
-    return GUNICORN, ["scheduler"]
-
-
 def nightly(deployment):
-    write_nightly(deployment, f"send_reminders, {EVERY_SECOND}", f"send_report, {EVERY_SECOND}")
-    return GUNICORN, ["scheduler"]
+    write_nightly(deployment, f"send_report, {EVERY_SECOND}", reminders=EVERY_SECOND)
+    return GUNICORN, ["reminders", "report"]
 
 
 def job_per_task(deployment):
@@ -56,8 +51,7 @@ def node_cron(deployment):
     return ("node", "app.mjs"), ["reminders", "report"]
 
 
-@pytest.mark.parametrize("recipe", [one_scheduler, fastapi, node_cron, pytest.param(job_per_task, marks=pytest.mark.slow),
-                                    pytest.param(nightly, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("recipe", [job_per_task, fastapi, node_cron, pytest.param(nightly, marks=pytest.mark.slow)])
 def test_a_scheduler_stays_in_a_scale_up_and_a_move_neither_cuts_its_long_task_nor_pauses_the_other(
         cluster, deployment, reminders, recipe):
     reports, (command, jobs) = deployment.ledger, recipe(deployment)
@@ -91,19 +85,19 @@ def test_a_scheduler_stays_in_a_scale_up_and_a_move_neither_cuts_its_long_task_n
     assert second.process.wait(TIMEOUT_S) == 0
     assert "may run twice" not in first.log() + second.log()
     reminders.assert_no_overlap()
-    if "report" in jobs:
-        reports.wait_runner(other_than=[second.agent.name], tasks=1)
-        reports.assert_no_overlap()
+    reports.wait_runner(other_than=[second.agent.name], tasks=1)
+    reports.assert_no_overlap()
 
 
 # --- the schedule in a database ---
 
 
-def write_nightly(deployment, *tasks, imports=""):
-    """Each task is the arguments of an `ensure_task`."""
+def write_nightly(deployment, report, reminders=None, imports=""):
+    """`report` is a task and its schedule. The reminders have a job only if they have a schedule."""
     require_modules("sqlalchemy")
-    source = replaced(example("nightly.py"), "ensure_task(send_reminders, minute=30)", imports)
-    source = replaced(source, "ensure_task(send_report, hour=3)", "; ".join(f"ensure_task({task})" for task in tasks))
+    source = replaced(example("nightly.py"), "send_report, hour=3", report)
+    source = replaced(source, "cluster = ", f"{imports}\ncluster = ")
+    source = replaced(source, "minute=30", reminders) if reminders else replaced(source, 'cluster.job("reminders"', "# ")
     deployment.write("app.py", source + WSGI_APPLICATION)
 
 
@@ -120,7 +114,7 @@ def execute(deployment, statement):
 def wait_stored(deployment, *times):
     def stored():
         with contextlib.suppress(sqlite3.OperationalError):  # The table does not exist yet.
-            found = sorted(due for due, in execute(deployment, "SELECT next_run_time FROM apscheduler_jobs"))
+            found = sorted(due for due, in execute(deployment, "SELECT next_run_time FROM report_schedule"))
             return found == sorted(times), found
         return False
     wait_until(stored, f"the next runs are at {times}")
@@ -144,38 +138,34 @@ def test_a_missed_run_is_made_up_once_even_if_its_function_has_moved(cluster, de
     agent, due = cluster.agent(OURS, "web-0"), int(time.time()) - 60
     tomorrow = due + 24 * 3600
     release("old_tasks", tomorrow).kill()
-    execute(deployment, f"UPDATE apscheduler_jobs SET next_run_time = {due}")  # as if the job had stopped just before
+    execute(deployment, f"UPDATE report_schedule SET next_run_time = {due}")  # as if the job had stopped just before
     assert runs(deployment.ledger) == 0
     for _ in range(2):
         replica = release("new_tasks" if has_moved else "old_tasks", tomorrow)
-        wait_until(lambda: agent.members()["web-0"]["tags"].get("job:scheduler", "").startswith("running"), "the job is claimed")
+        wait_until(lambda: agent.members()["web-0"]["tags"].get("job:report", "").startswith("running"), "the job is claimed")
         time.sleep(HOLD_S)
         replica.stop()
         assert runs(deployment.ledger) == 1
 
 
 @pytest.mark.slow
-def test_every_listed_task_is_stored_and_the_others_are_removed(cluster, deployment):
-    agent, soon, later = cluster.agent(OURS, "web-0"), int(time.time()) + 3600, int(time.time()) + 7200
-    deployment.write("billing.py", "def send_report():\n    pass\n")
-    write_nightly(deployment, f"send_report, {daily(soon)}", f"send_report, {daily(later)}",
-                  f"billing.send_report, {daily(soon)}", imports="import billing")
-    replica = deployment.start_beside(agent, PROGRAM)
-    wait_stored(deployment, soon, soon, later)
-    replica.stop()
-    write_nightly(deployment, f"send_report, {daily(later + 1)}")
-    deployment.start_beside(agent, PROGRAM)
-    wait_stored(deployment, later + 1)
+def test_a_changed_schedule_replaces_the_stored_one(cluster, deployment):
+    agent, soon = cluster.agent(OURS, "web-0"), int(time.time()) + 3600
+    for due in soon, soon + 3600:
+        write_nightly(deployment, f"send_report, {daily(due)}")
+        replica = deployment.start_beside(agent, PROGRAM)
+        wait_stored(deployment, due)
+        replica.stop()
 
 
 OUTAGES = {
-    "no writes": ("CREATE TRIGGER outage BEFORE UPDATE ON apscheduler_jobs BEGIN SELECT RAISE(FAIL, 'read-only'); END",
+    "no writes": ("CREATE TRIGGER outage BEFORE UPDATE ON report_schedule BEGIN SELECT RAISE(FAIL, 'read-only'); END",
                   "DROP TRIGGER outage"),
     # This one begins just after a run has started, and ends APScheduler's thread.
-    "no record of a run": ("CREATE TRIGGER outage BEFORE UPDATE ON apscheduler_jobs WHEN NEW.next_run_time != OLD.next_run_time "
+    "no record of a run": ("CREATE TRIGGER outage BEFORE UPDATE ON report_schedule WHEN NEW.next_run_time != OLD.next_run_time "
                            "BEGIN SELECT RAISE(FAIL, 'read-only'); END", "DROP TRIGGER outage"),
-    "no reads": ("ALTER TABLE apscheduler_jobs RENAME job_state TO hidden",
-                 "ALTER TABLE apscheduler_jobs RENAME hidden TO job_state"),
+    "no reads": ("ALTER TABLE report_schedule RENAME job_state TO hidden",
+                 "ALTER TABLE report_schedule RENAME hidden TO job_state"),
 }
 
 
@@ -187,7 +177,7 @@ def test_the_job_fails_while_its_database_does_and_runs_again_afterward(deployme
     replica, = deployment.start(PROGRAM, count=1)
     deployment.ledger.wait_runner(tasks=1)
     execute(deployment, begin)
-    wait_until(lambda: "Job 'scheduler' has failed" in replica.log(), "the job has failed")
+    wait_until(lambda: "Job 'report' has failed" in replica.log(), "the job has failed")
     execute(deployment, end)
     deployment.ledger.wait_runner(tasks=2)
 
@@ -198,8 +188,8 @@ def test_no_run_starts_that_the_database_cannot_record(deployment):
     write_nightly(deployment, 'send_report, second="*/10"')
     replica, = deployment.start(PROGRAM, count=1)
     deployment.ledger.wait_runner(tasks=1)
-    wait_until(lambda: execute(deployment, "SELECT next_run_time FROM apscheduler_jobs")[0][0] > time.time(), "it is recorded")
+    wait_until(lambda: execute(deployment, "SELECT next_run_time FROM report_schedule")[0][0] > time.time(), "it is recorded")
     execute(deployment, OUTAGES["no writes"][0])
     before = runs(deployment.ledger)
-    wait_until(lambda: "Job 'scheduler' has failed" in replica.log(), "the job has failed")
+    wait_until(lambda: "Job 'report' has failed" in replica.log(), "the job has failed")
     assert runs(deployment.ledger) == before

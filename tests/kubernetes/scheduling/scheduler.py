@@ -1,7 +1,7 @@
-"""Runs the README's scheduler as each job in JOBS, with no options, and appends what it does to the file in LEDGER.
+"""Runs the README's scheduler for each name in JOBS, with no options, and appends what it does to the file in LEDGER.
 
-One task is due every second. Another one takes LONG_TASK_S, and is due every 15 seconds. With BAD_RELEASE, the pod
-never becomes ready."""
+Each task has a job. That of the name is due every second, and the ledger has its starts and stops. That of NAME-long
+takes LONG_TASK_S, and is due every 15 seconds. With BAD_RELEASE, the pod never becomes ready."""
 
 import functools
 import http.server
@@ -33,17 +33,27 @@ def note_run(job, event):
         note(job, "long-end" if event.job_id == "long" else "run", event.scheduled_run_time.timestamp())
 
 
-def run_scheduler(job, stopping):
+def start_scheduler(job, task, **options):
     # The Lease's scheduler never drops a run that is late either.
     scheduler = BackgroundScheduler(timezone="UTC", job_defaults={"misfire_grace_time": None, "coalesce": False})
     scheduler.add_listener(functools.partial(note_run, job))
-    scheduler.add_job(lambda: None, "cron", second="*", max_instances=10)
-    scheduler.add_job(time.sleep, "cron", [LONG_TASK_S], second="*/15", id="long")
+    scheduler.add_job(task, "cron", **options)
     scheduler.start()
+    return scheduler
+
+
+def schedule_frequent_task(job, stopping):
+    scheduler = start_scheduler(job, lambda: None, second="*", max_instances=10)
     note(job, "start", time.time())
     stopping.wait()
-    scheduler.shutdown(wait=False)
+    scheduler.shutdown()
     note(job, "stop", time.time())
+
+
+def schedule_long_task(job, stopping):
+    scheduler = start_scheduler(job, time.sleep, args=[LONG_TASK_S], second="*/15", id="long")
+    stopping.wait()
+    scheduler.shutdown()
 
 
 class Readiness(http.server.BaseHTTPRequestHandler):
@@ -58,5 +68,6 @@ class Readiness(http.server.BaseHTTPRequestHandler):
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 cluster = cserf.connect()
 for name in os.environ["JOBS"].split():
-    cluster.job(name, functools.partial(run_scheduler, name))
+    cluster.job(name, functools.partial(schedule_frequent_task, name))
+    cluster.job(f"{name}-long", functools.partial(schedule_long_task, name))
 http.server.ThreadingHTTPServer(("", int(os.environ.get("PORT", 8080))), Readiness).serve_forever()
