@@ -299,16 +299,17 @@ def test_an_agent_starts_without_space_for_its_snapshot_and_the_copy_of_its_keys
 
 
 @pytest.mark.slow
-def test_an_agent_starts_without_space_for_its_socket_and_creates_it_later(cluster, disk):
+@pytest.mark.parametrize("users, mode", [([], 0o600), (["application:0"], 0o606)])
+def test_an_agent_starts_without_space_for_its_socket_and_creates_it_later(cluster, disk, users, mode):
     address = f"-rpc-addr=unix:{disk.directory}/rpc.sock"
     peer = cluster.agent(OURS, "peer")
     disk.use_up_inodes()
-    agent = cluster.prepare(OURS, "full", address, join=[peer])
+    agent = cluster.prepare(OURS, "full", address, join=[peer], config={"rpc_users": users})
     agent.spawn()
     wait_until(lambda: '"socket-missing"' in peer.run("status", "-all", "-format=json").stdout, "a peer shows the finding")
     disk.free_space()
     wait_until(lambda: run(OURS, "status", address, "-check").returncode == 0, "the socket works, and the finding is gone")
-    assert (disk.directory / "rpc.sock").stat().st_mode & 0o777 == 0o600
+    assert (disk.directory / "rpc.sock").stat().st_mode & 0o777 == mode
 
     disk.use_up_inodes()
     for path, reason in (("rpc.sock", "address already in use"), ("gone/rpc.sock", "no such file or directory")):
