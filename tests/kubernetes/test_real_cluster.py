@@ -12,6 +12,7 @@ import pytest
 
 from agents import REPOSITORY, timeout_after, wait_until
 from containers import podman, version
+from key_life import new_key
 from manifests import TOOLS, unpack
 from real import cluster
 from real.findings import PodFindings
@@ -231,6 +232,16 @@ def test_a_drained_node_has_no_member_and_the_cluster_is_complete(base):
     assert len(base.wait_one_cluster()) == 3
     assert drained not in {pod["spec"]["nodeName"] for pod in base.pods().values()}
     base.must("uncordon", drained)
+
+
+def test_an_installed_key_outlasts_a_restart_of_the_container(base):
+    pod, key = min(base.wait_one_cluster()), new_key()
+    base.serf(pod, "keys", f"-install={key}")
+    base.kubectl("exec", pod, "--container=serf", "--", "kill", "1")
+    wait_until(lambda: "Restored keyring with 2 keys" in base.kubectl("logs", pod, "--container=serf").stdout,
+               "the agent has restarted with both keys")
+    base.wait_one_cluster()
+    base.serf(pod, "keys", f"-remove={key}")
 
 
 def test_a_rolling_update_replaces_all_members_without_a_failure(base):
