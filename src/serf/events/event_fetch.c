@@ -23,15 +23,6 @@ static const uint64_t retry_delay = 50 * NANOSECONDS_PER_MS;
 /* A link on which a slice takes longer could not carry the three copies of a rebroadcast. */
 static const uint64_t fast_slice_time = 250 * NANOSECONDS_PER_MS;
 
-enum fetch_phase {
-    PHASE_IDLE,       /* there is no fetch */
-    PHASE_CONTACTING, /* a request is pending, and the source may be unreachable */
-    PHASE_RECEIVING,  /* a request is pending, and the source has answered the previous one */
-    PHASE_PAUSED,     /* waiting for the source's rate limit, or to leave a slow link to others */
-    PHASE_RETRYING,   /* waiting after a failed request */
-    PHASES,
-};
-
 enum fetch_input_kind {
     INPUT_OFFER, /* a push/pull has named a member with more events */
     INPUT_TIMER,
@@ -50,56 +41,11 @@ struct fetch_input {
     struct fetch_result *result;         /* filled in at the end */
 };
 
-/* What a request asks for, in order of priority. The events that this member has to run must not
- * wait for those that it only keeps. */
-enum fetch_goal {
-    GOAL_OWED,   /* events from the first gap on */
-    GOAL_WINDOW, /* all events that differ, and then the ids */
-    GOAL_IDS,    /* only ids: following newer events would never end under steady traffic */
-};
-
-enum fetch_progress {
-    PROGRESS_NONE,
-    PROGRESS_REFERRED, /* no slice yet, but the successors have been told of the source */
-    PROGRESS_SLICES,
-};
-
-struct event_fetch {
-    enum fetch_phase phase;
-    struct timer timer; /* ends the phase; always armed */
-    enum fetch_progress progress;
-    bool continues_first_state; /* of this instance, so the other members have these events */
-    struct fetch_result result;
-
-    struct atom *source;                    /* its name; reference held */
-    struct endpoint address, other_address; /* they take turns after a failure */
-    uint32_t failures, refusals;            /* in a row */
-
-    struct slice_cursor owed, sweep; /* for GOAL_OWED, and for the other goals */
-    uint64_t sweep_end;              /* the event clock when the fetch began */
-
-    /* The latest request. */
-    enum fetch_goal goal;
-    uint32_t stream;
-    uint32_t limit; /* bytes */
-    uint64_t requested_at;
-};
-
 /* --- questions --- */
 
 static enum fetch_phase current_phase(const struct serf *serf)
 {
     return serf->fetch ? serf->fetch->phase : PHASE_IDLE;
-}
-
-bool event_fetch_is_running(const struct serf *serf)
-{
-    return current_phase(serf) != PHASE_IDLE;
-}
-
-bool event_fetch_awaits_first_slice(const struct serf *serf)
-{
-    return serf->fetch && serf->fetch->progress != PROGRESS_SLICES;
 }
 
 struct span event_fetch_source(const struct serf *serf)
@@ -118,14 +64,6 @@ uint32_t event_fetch_stream(const struct serf *serf)
 bool event_fetch_lacks_window(const struct serf *serf)
 {
     return serf->window.floor > 0 && !event_window_first(&serf->window, serf->window.floor);
-}
-
-bool event_fetch_may_supersede(const struct serf *serf, uint64_t ltime)
-{
-    const struct event_fetch *fetch = serf->fetch;
-    return fetch && fetch->sweep.ltime < fetch->sweep_end &&
-           (ltime <= fetch->sweep.ltime ||
-            event_gaps_find(serf, ltime, fetch->sweep_end) < fetch->sweep_end);
 }
 
 void event_fetch_check_invariants(const struct serf *serf)

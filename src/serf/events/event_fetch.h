@@ -10,21 +10,12 @@
 #ifndef SERF_EVENT_FETCH_H
 #define SERF_EVENT_FETCH_H
 
-#include "endpoint.h"
+#include "event_fetch_state.h"
 #include "event_message.h"
 
-struct event_fetch;
 struct serf;
 
 enum { FETCH_FAILURES_MAX = 5 }; /* in a row; the next push/pull then starts a new fetch */
-
-/* What is left to do after a complete fetch. */
-struct fetch_result {
-    struct event_summary summary; /* the source's; it borrows from the last reply */
-    struct endpoint address;      /* at which the source replied */
-    bool is_initiator;            /* this member started the push/pull that led to the fetch */
-    bool some_missed;             /* see evicted_events_merge */
-};
 
 /* --- inputs --- */
 
@@ -46,11 +37,6 @@ void event_fetch_stop(struct serf *serf);
 
 /* --- questions, all of which may be asked without a fetch --- */
 
-bool event_fetch_is_running(const struct serf *serf);
-
-/* Returns whether a fetch is running, and has brought nothing yet. */
-bool event_fetch_awaits_first_slice(const struct serf *serf);
-
 /* Returns the name of the source, or an empty span unless a fetch is known to be working. */
 struct span event_fetch_source(const struct serf *serf);
 
@@ -59,9 +45,6 @@ uint32_t event_fetch_stream(const struct serf *serf);
 
 /* Returns whether the clock has jumped by a whole window, whose oldest event has yet to arrive. */
 bool event_fetch_lacks_window(const struct serf *serf);
-
-/* Returns whether a later slice may bring an event that supersedes one with this time. */
-bool event_fetch_may_supersede(const struct serf *serf, uint64_t ltime);
 
 /* Appends the keys of event_slice_write, as the request of a partial push/pull. On any stream but
  * that of the pending request, it tells the peer that nothing more is wanted. */

@@ -168,7 +168,7 @@ static bool is_hopeless(const struct serf *serf)
     bool some_absent = event_gaps_member_is_absent(serf);
     if (core_other_live_count(&serf->core) == 0)
         return !some_absent && waited >= wait_for_absent;
-    return !event_fetch_is_running(serf) && gaps->states >= STATES_TO_GIVE_UP &&
+    return !serf->fetch && gaps->states >= STATES_TO_GIVE_UP &&
            waited >= (some_absent ? wait_for_absent : shortest_wait);
 }
 
@@ -187,7 +187,7 @@ static void report(struct serf *serf)
 
 void event_gaps_report_now(struct serf *serf)
 {
-    if (serf->gaps.missed > 0 && serf->cutoff.joined && !event_fetch_awaits_first_slice(serf))
+    if (serf->gaps.missed > 0 && serf->cutoff.joined && !fetch_awaits_first_slice(serf->fetch))
         report(serf);
 }
 
@@ -199,7 +199,7 @@ void event_gaps_audit_timer(struct serf *serf)
         event_gaps_give_up(serf, gaps->audit_to);
     event_gaps_give_up_interrupted(serf, later(hopeless ? gaps->audit_to : 0, serf->window.floor));
     /* The first slice of a fetch may show that the missed events are from before the join. */
-    if (gaps->missed > 0 && !event_fetch_awaits_first_slice(serf))
+    if (gaps->missed > 0 && !fetch_awaits_first_slice(serf->fetch))
         report(serf);
     gaps->cursor = later(gaps->cursor, event_gaps_find(serf, 0, serf->clocks.event));
     if (gaps->cursor >= gaps->audit_to && serf->progress.interrupted == 0) {

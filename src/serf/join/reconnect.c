@@ -325,7 +325,11 @@ void reconnect_partition_timer(struct serf *serf)
     if (live > PARTITION_PROBERS && random_below(&serf->core.random, live) >= PARTITION_PROBERS)
         return;
     ping_across_partition(serf, live);
-    seed_members_round(serf);
+    enum seed_round round = seed_members_begin_round(serf);
+    if (round == SEED_ROUND_LOOK_UP)
+        retry_join_look_up(serf);
+    if (round != SEED_ROUND_NONE)
+        seed_members_probe(serf);
 }
 
 void reconnect_start(struct serf *serf)

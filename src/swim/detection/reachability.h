@@ -64,9 +64,6 @@ void reachability_start(struct swim *swim);
 void reachability_fini(struct swim *swim);
 void reachability_on_timer(struct swim *swim);
 
-/* Returns failover_time as acks announce it: in milliseconds, or 0 if it is off. */
-uint32_t reachability_failover_ms(const struct swim *swim);
-
 /* Returns false if the ack does not answer a ping of this module. */
 bool reachability_on_ack(struct swim *swim, const struct ack_message *ack);
 
