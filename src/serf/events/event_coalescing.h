@@ -2,7 +2,7 @@
  *
  * Coalescible events are held until none has arrived for user_quiescent_period, or for
  * user_coalesce_period at most. Of the events with one name, only the newest
- * (event_stamps.h) is then delivered. */
+ * (send_times.h) is then delivered. */
 #ifndef SERF_EVENT_COALESCING_H
 #define SERF_EVENT_COALESCING_H
 

@@ -101,7 +101,7 @@ TEST(snapshot_remembers_which_deploy_was_later)
     }
 }
 
-TEST(deploy_from_before_a_join_is_stamped_by_the_clock_of_the_cluster)
+TEST(deploy_from_before_a_join_gets_its_send_time_from_the_clock_of_the_cluster)
 {
     for (uint32_t variant = 0; variant < SKEWS * 4; variant++) {
         bool is_last = variant & 1;
@@ -153,23 +153,23 @@ TEST(restarted_seed_runs_a_later_deploy_of_its_peers)
 }
 
 static void hears_deploy(struct network *network, uint64_t ltime, const char *version,
-                         uint64_t stamp)
+                         uint64_t send_time)
 {
     host_hears(network, &network->hosts[0],
                &(struct user_event_message){.ltime = ltime,
                                             .name = span_text("deploy"),
                                             .payload = span_text(version),
                                             .coalesce = true,
-                                            .stamp = stamp});
+                                            .send_time = send_time});
 }
 
-TEST(absurd_stamp_does_not_win_against_later_deploys)
+TEST(absurd_send_time_does_not_win_against_later_deploys)
 {
-    static const uint64_t stamps[] = {EVENT_STAMP_MAX / 2, EVENT_STAMP_MAX, EVENT_STAMP_MAX + 1,
-                                      INT64_MAX, UINT64_MAX};
-    for (size_t i = 0; i < sizeof stamps / sizeof *stamps; i++) {
+    static const uint64_t send_times[] = {SEND_TIME_MAX / 2, SEND_TIME_MAX, SEND_TIME_MAX + 1,
+                                          INT64_MAX, UINT64_MAX};
+    for (size_t i = 0; i < sizeof send_times / sizeof *send_times; i++) {
         struct network *network = cluster(2, NULL);
-        hears_deploy(network, 1, "v1", stamps[i]);
+        hears_deploy(network, 1, "v1", send_times[i]);
         network_run(network, SECONDS(2));
         deploy(network, &network->hosts[1], "v2");
         restart(network, &network->hosts[0], false);
@@ -180,7 +180,7 @@ TEST(absurd_stamp_does_not_win_against_later_deploys)
 }
 
 /* The senders have not shared their clocks, as when HashiCorp Serf agents stand between them. */
-TEST(stamp_that_is_far_ahead_loses_to_a_deploy_that_is_later_by_time_and_age)
+TEST(send_time_that_is_far_ahead_loses_to_a_deploy_that_is_later_by_time_and_age)
 {
     struct network *network = cluster(1, NULL);
     hears_deploy(network, 1, "v1", 2 * HOUR_US);
@@ -204,7 +204,7 @@ TEST(cluster_whose_founder_had_an_absurd_clock_runs_the_deploy_of_newcomers_that
     assert_all_end_with(network, "v2");
 }
 
-TEST(deploy_keeps_its_stamp_if_it_leaves_the_window_while_it_is_being_coalesced)
+TEST(deploy_keeps_its_send_time_if_it_leaves_the_window_while_it_is_being_coalesced)
 {
     struct network *network = cluster(1, NULL);
     hears_deploy(network, 1, "v2", HOUR_US + 1);
@@ -214,19 +214,19 @@ TEST(deploy_keeps_its_stamp_if_it_leaves_the_window_while_it_is_being_coalesced)
     network_free(network);
 }
 
-TEST(lamport_time_decides_if_either_deploy_has_no_stamp)
+TEST(lamport_time_decides_if_either_deploy_has_no_send_time)
 {
-    for (uint64_t stamped = 0; stamped < 3; stamped++) {
+    for (uint64_t dated = 0; dated < 3; dated++) {
         struct network *network = cluster(1, NULL);
-        hears_deploy(network, 2, "v2", stamped == 2 ? HOUR_US : 0);
+        hears_deploy(network, 2, "v2", dated == 2 ? HOUR_US : 0);
         network_run(network, SECONDS(2));
-        hears_deploy(network, 1, "v1", stamped == 1 ? HOUR_US : 0);
+        hears_deploy(network, 1, "v1", dated == 1 ? HOUR_US : 0);
         network_run(network, SECONDS(2));
         assert_all_end_with(network, "v2");
     }
 }
 
-TEST(deploys_with_and_without_stamps_do_not_all_supersede_each_other)
+TEST(deploys_with_and_without_send_times_do_not_all_supersede_each_other)
 {
     struct network *network = cluster(1, NULL);
     hears_deploy(network, 1, "v3", HOUR_US + 1);
