@@ -165,8 +165,8 @@ TWICE(void, serf_resolved,
       (struct serf * serf, uint64_t now, uint32_t request, const struct endpoint *endpoints,
        size_t count, const char *error),
       (serf, now, request, endpoints, count, error), (twin, now, request, endpoints, count, error))
-TWICE(void, serf_set_time_of_day, (struct serf * serf, uint64_t now, uint64_t seconds),
-      (serf, now, seconds), (twin, now, seconds))
+TWICE(void, serf_set_time_of_day, (struct serf * serf, uint64_t now, uint64_t time),
+      (serf, now, time), (twin, now, time))
 TWICE(void, serf_advance, (struct serf * serf, uint64_t now), (serf, now), (twin, now))
 TWICE(bool, serf_respond,
       (struct serf * serf, uint64_t now, uint32_t query, struct span payload, struct buffer *error),

@@ -1,7 +1,7 @@
 /* Tests that all members end with the coalescible event that was sent last, whatever their Lamport
  * times and their wall clocks say. */
 #include "event_cluster.h"
-#include "event_message.h"
+#include "serf_internal.h"
 
 #define HOUR    UINT64_C(3600)
 #define DECADE  (HOUR * 24 * 3650)
@@ -33,6 +33,7 @@ static void assert_all_end_with(struct network *network, const char *version)
 static struct network *skewed_cluster(uint32_t size, uint32_t fast, uint64_t skew)
 {
     struct network *network = network_new(size);
+    network->clock_ahead = DECADE;
     network->hosts[fast].clock_ahead = skew;
     for (uint32_t i = 0; i < size; i++) {
         struct host *host = start(network, i, NULL);
@@ -85,6 +86,77 @@ TEST(member_that_restarts_with_a_wrong_clock_during_a_partition_changes_nothing)
     deploy_on_both_sides(network, 0);
     assert_all_end_with(network, "v3");
 }
+
+/* --- a shared clock that has gone wrong, while all wall clocks are right --- */
+
+/* A suspend, or the pause of a virtual machine, leaves the shared clock behind the wall clock. */
+static void fall_behind(struct host *host, uint64_t seconds)
+{
+    host->serf->send_times.offset -= seconds * 1000000;
+}
+
+TEST(later_deploy_wins_although_its_sender_was_suspended)
+{
+    static const uint64_t suspends[] = {12, 300, 48 * HOUR};
+    for (uint32_t variant = 0; variant < 6; variant++) {
+        struct network *network = skewed_cluster(4, 0, 0);
+        partition(network, 3);
+        fall_behind(&network->hosts[3], suspends[variant / 2]);
+        deploy_on_both_sides(network, variant & 1 ? 3 : 0);
+        assert_all_end_with(network, "v3");
+    }
+}
+
+TEST(later_deploy_wins_after_a_site_has_restarted_whatever_the_clock_of_the_founder_once_was)
+{
+    for (uint32_t variant = 0; variant < 12; variant++) {
+        struct network *network = skewed_cluster(4, 0, variant / 4 == 0 ? 20 : variant / 4 * 300);
+        network->hosts[0].clock_ahead = 0;
+        partition(network, 2);
+        for (uint32_t i = 2; i < 4; i++) {
+            network_kill(network, &network->hosts[i]);
+            if (variant & 2)
+                buffer_reset(&network->hosts[i].snapshot);
+        }
+        for (uint32_t i = 2; i < 4; i++)
+            host_retry_join(network, start(network, i, NULL), i == 2 ? "10.0.0.4" : "10.0.0.3", 0);
+        network_run(network, SECONDS(30));
+        deploy_on_both_sides(network, variant & 1 ? 3 : 0);
+        assert_all_end_with(network, "v3");
+    }
+}
+
+TEST(snapshot_remembers_the_wall_time_of_a_deploy)
+{
+    for (int compacted = 0; compacted < 2; compacted++) {
+        struct network *network = skewed_cluster(3, 0, 0);
+        partition(network, 2);
+        fall_behind(&network->hosts[2], 60);
+        deploy(network, &network->hosts[0], "v2");
+        deploy(network, &network->hosts[2], "v3");
+        restart(network, &network->hosts[2], compacted);
+        heal(network);
+        assert_int_equal(runs(&network->hosts[2], "deploy v2"), 0);
+        network_free(network);
+    }
+}
+
+/* The ages of such events differ in both directions among the members. */
+TEST(members_agree_on_simultaneous_deploys_although_a_wall_clock_is_wrong)
+{
+    for (uint32_t variant = 0; variant < 16; variant++) {
+        struct network *network = skewed_cluster(8, 0, 1 + variant % 4);
+        network_run(network, SECONDS(10));
+        network->delay = SECONDS(1) / 20;
+        send_as(network, &network->hosts[0], "deploy", "v1", true);
+        network_run(network, (5 + variant) * NANOSECONDS_PER_MS);
+        deploy(network, &network->hosts[1], "v2");
+        network_run(network, SECONDS(5));
+        assert_all_end_with(network, "v2");
+    }
+}
+
+/* --- restarts and joins --- */
 
 TEST(snapshot_remembers_which_deploy_was_later)
 {
@@ -161,6 +233,26 @@ static void hears_deploy(struct network *network, uint64_t ltime, const char *ve
                                             .payload = span_text(version),
                                             .coalesce = true,
                                             .send_time = send_time});
+}
+
+/* An event from a member whose clock is a minute ahead reaches a newcomer before any state does. */
+TEST(newcomer_that_adopts_an_earlier_clock_stays_ahead_of_the_events_that_it_knows)
+{
+    struct network *network = cluster(2, NULL);
+    struct host *newcomer = start(network, 2, NULL);
+    host_hears(
+        network, newcomer,
+        &(struct user_event_message){.ltime = 1,
+                                     .name = span_text("deploy"),
+                                     .payload = span_text("v1"),
+                                     .coalesce = true,
+                                     .send_time = wall_clock_us(newcomer->serf) + HOUR_US / 60});
+    join(network, newcomer, 0);
+    for (int step = 0; step < 1000 && newcomer->serf->send_times.source != SEND_TIMES_SHARED;
+         step++)
+        network_run(network, NANOSECONDS_PER_MS / 10);
+    deploy(network, newcomer, "v2"); /* before another copy of the event could advance the clock */
+    assert_all_end_with(network, "v2");
 }
 
 TEST(absurd_send_time_does_not_win_against_later_deploys)

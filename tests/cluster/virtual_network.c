@@ -137,6 +137,12 @@ static uint64_t time_of_day(const struct network *network, const struct host *ho
     return network->now / NANOSECONDS_PER_S + network->clock_ahead + host->clock_ahead;
 }
 
+static void read_wall_clock(struct network *network, struct host *host)
+{
+    uint64_t fraction = network->now % NANOSECONDS_PER_S / NANOSECONDS_PER_MS;
+    serf_set_time_of_day(host->serf, network->now, time_of_day(network, host) * 1000 + fraction);
+}
+
 struct host *network_start(struct network *network, uint32_t number, const char *name,
                            const struct serf_config *given)
 {
@@ -660,7 +666,7 @@ static bool step(struct network *network, uint64_t end)
         return false;
     network->now = when;
     if (timed) {
-        serf_set_time_of_day(timed->serf, network->now, time_of_day(network, timed));
+        read_wall_clock(network, timed);
         serf_advance(timed->serf, network->now);
         host_drain(network, timed);
     } else {

@@ -18,11 +18,21 @@ void recorder_init(struct serf *serf, uint64_t now, const struct snapshot *resto
     serf->recorder.query_clock = restored->query_clock;
 }
 
+static uint64_t wall_clock(const struct serf *serf)
+{
+    return serf->config.time_of_day * NANOSECONDS_PER_S + serf->core.now -
+           serf->recorder.wall_clock_read;
+}
+
 uint64_t wall_clock_seconds(const struct serf *serf)
 {
-    uint64_t begin = serf->config.time_of_day * NANOSECONDS_PER_S;
-    uint64_t time = (begin + serf->core.now - serf->recorder.wall_clock_read) / NANOSECONDS_PER_S;
+    uint64_t time = wall_clock(serf) / NANOSECONDS_PER_S;
     return time > 0 ? time : 1;
+}
+
+uint64_t wall_clock_us(const struct serf *serf)
+{
+    return serf->config.time_of_day > 0 ? wall_clock(serf) / NANOSECONDS_PER_US : 0;
 }
 
 struct clock_reading read_clocks(const struct serf *serf)

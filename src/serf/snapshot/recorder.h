@@ -34,6 +34,9 @@ void recorder_init(struct serf *serf, uint64_t now, const struct snapshot *resto
  * because 0 means "never" in the snapshot. */
 uint64_t wall_clock_seconds(const struct serf *serf);
 
+/* The same in microseconds, or 0 if the time is unknown. */
+uint64_t wall_clock_us(const struct serf *serf);
+
 /* Returns the current time on the core's clock and on the wall clock. */
 struct clock_reading read_clocks(const struct serf *serf);
 
