@@ -90,12 +90,12 @@ static uint8_t *copy_set(const struct links *links, const uint8_t *set)
     return copy;
 }
 
-bool links_block(struct links *links, const uint8_t *from, const uint8_t *to)
+bool links_block(struct links *links, const uint8_t *from, const uint8_t *to, bool rejects)
 {
     if (links->block_count == LINK_BLOCKS_MAX)
         return false;
     links->blocks[links->block_count++] =
-        (struct link_block){copy_set(links, from), copy_set(links, to)};
+        (struct link_block){copy_set(links, from), copy_set(links, to), rejects};
     return true;
 }
 
@@ -134,6 +134,14 @@ bool links_blocked(const struct links *links, uint32_t from, uint32_t to)
         return true;
     for (uint32_t i = 0; i < links->block_count; i++)
         if (links->blocks[i].from[from] && links->blocks[i].to[to])
+            return true;
+    return false;
+}
+
+bool links_reject(const struct links *links, uint32_t from, uint32_t to)
+{
+    for (uint32_t i = 0; i < links->block_count; i++)
+        if (links->blocks[i].rejects && links->blocks[i].from[from] && links->blocks[i].to[to])
             return true;
     return false;
 }

@@ -84,6 +84,7 @@ struct action {
     uint64_t amount;   /* size of a clock jump, interval of a slowdown, or share of a core */
     uint64_t pause;    /* downtime of a restart */
     bool new_address, without_memory, from_backup, gracefully;
+    bool rejects; /* for a block: connections are refused */
     bool threads; /* for a stall; see simulation_stall */
     struct join_target join;
     struct link link;

@@ -38,7 +38,7 @@ TEST(block_is_one_way)
 {
     struct links links;
     links_init(&links, 2, &plain);
-    assert_true(links_block(&links, (const uint8_t[]){1, 0}, (const uint8_t[]){0, 1}));
+    assert_true(links_block(&links, (const uint8_t[]){1, 0}, (const uint8_t[]){0, 1}, false));
     assert_true(links_blocked(&links, 0, 1));
     assert_false(links_blocked(&links, 1, 0));
     links_fini(&links);
