@@ -18,7 +18,6 @@ enum {
 };
 
 static struct network *network;
-static bool sums_collide;
 
 static void write_tags(struct buffer *meta, char letter)
 {
@@ -38,7 +37,6 @@ static struct host *start_alone(uint32_t number)
     config.swim.meta = buffer_span(&meta);
     config.swim.compress = false;
     config.swim.path_checks = config.reports_restarts = config.swim.digests_collide = true;
-    config.swim.list_sums_collide = sums_collide;
     config.time_of_day = 1700000000;
     return network_start(network, number, name, &config);
 }
@@ -151,17 +149,6 @@ TEST(missed_change_heals_within_one_period)
     hide_from_n1(change_tags_of_n2);
     assert_false(n1_sees_the_change(network));
     assert_true(network_run_until(network, SECONDS(PERIOD_S), n1_sees_the_change));
-    network_free(network);
-}
-
-TEST(missed_change_heals_on_the_budget_if_the_sums_collide_too)
-{
-    sums_collide = true;
-    form_cluster(MEMBERS);
-    sums_collide = false;
-    hide_from_n1(change_tags_of_n2);
-    assert_false(network_run_until(network, SECONDS(4 * PERIOD_S), n1_sees_the_change));
-    assert_true(network_run_until(network, SECONDS(MEMBERS * TAG_SIZE / 20), n1_sees_the_change));
     network_free(network);
 }
 

@@ -1,9 +1,11 @@
-"""Every mechanism that cserf adds to SWIM, Lifeguard and Serf is needed: its scenario passes with it and fails without it."""
+"""Every mechanism that cserf adds to SWIM, Lifeguard and Serf is needed: its scenario passes with it, and fails without it
+while all others are on."""
 
 import json
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,9 @@ ROOT = Path(__file__).parents[2]
 SIMULATOR = Path(os.environ.get("CSERF_BINARY", ROOT / "build/serf")).with_name("serf-sim")
 pytestmark = [pytest.mark.unsanitized,  # it would take ten minutes
               pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not built beside the program")]
+sys.path.insert(0, str(ROOT / "tools"))
+
+from sim.scenario import PROFILES, scenario_of  # noqa: E402
 
 MECHANISMS = sorted(path.stem.removeprefix("needs-") for path in ROOT.glob("tools/sim/scenarios/needs-*.scenario"))
 SEEDS = (1, 2, 3)  # several, so that neither outcome is one lucky run
@@ -31,6 +36,15 @@ def test_scenario_passes_with_its_mechanism_and_fails_without_it(mechanism):
     for seed in SEEDS:
         assert violation(mechanism, seed) is None
         assert violation(mechanism, seed, "--without", mechanism), f"seed {seed} passes without {mechanism}"
+
+
+@pytest.mark.parametrize("mechanism", MECHANISMS)
+def test_scenario_leaves_all_other_mechanisms_on(mechanism):
+    """Besides the settings that a user has, a scenario can take the overlay away, or set fields of the SWIM layer."""
+    path = ROOT / f"tools/sim/scenarios/needs-{mechanism}.scenario"
+    scenario = scenario_of(str(path), path.read_text("utf-8"))
+    assert PROFILES.index("serf") not in [rule["profile"] for rule in scenario.get("profiles", [])]
+    assert set(scenario.get("swim", {})) <= {"suspicion_time"}
 
 
 def test_every_switch_has_a_scenario_and_an_entry_in_the_design_page():

@@ -13,8 +13,7 @@
  * time.
  *
  * A periodic push/pull is brief (brief_push_pull.h) unless the list is small or the peer is a
- * HashiCorp Serf agent. No hash is proof, so the lists are still exchanged as often as a fixed
- * number of bytes per second allows. */
+ * HashiCorp Serf agent. */
 #ifndef SWIM_ANTI_ENTROPY_H
 #define SWIM_ANTI_ENTROPY_H
 
@@ -26,8 +25,7 @@ struct anti_entropy {
     struct timer periodic_timer;
     struct timer churn_timer; /* applies the rule */
     uint64_t churn;
-    uint64_t decayed_at;   /* `churn` includes the decay up to this time */
-    uint64_t exchanged_at; /* the end of the latest full push/pull */
+    uint64_t decayed_at; /* `churn` includes the decay up to this time */
 };
 
 /* Implements swim_request_push_pull, with the given live member, or a random one for MEMBER_NONE. */
@@ -45,13 +43,6 @@ void anti_entropy_start(struct swim *swim);
  * came in the reply to our own join. That alone starts no push/pull, because a member that joins a
  * quiet cluster has just received the complete list. */
 void anti_entropy_note_arrivals(struct swim *swim, uint32_t count, bool own_join);
-
-/* Notes that a full push/pull has ended, whichever side started it and why. */
-void anti_entropy_note_exchange(struct swim *swim);
-
-/* Returns whether a periodic push/pull should carry the live members, which take `size` bytes, even
- * if the peer agrees on them. */
-bool anti_entropy_list_is_due(const struct swim *swim, uint64_t size);
 
 /* Notes that the local process has paused for so long that it may have missed updates. */
 void anti_entropy_note_pause(struct swim *swim);

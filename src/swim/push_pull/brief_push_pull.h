@@ -14,8 +14,8 @@
  * it, and a reply without a sum counts as a difference.
  * anti_entropy.c decides when a push/pull may be brief.
  *
- * Sums can collide, so a member also sends its whole list now and then. A brief request is padded
- * to a full TCP segment, because in an idle cluster nothing else reveals an MTU black hole. */
+ * A brief request is padded to a full TCP segment, because in an idle cluster nothing else reveals an
+ * MTU black hole. */
 #ifndef SWIM_BRIEF_PUSH_PULL_H
 #define SWIM_BRIEF_PUSH_PULL_H
 
