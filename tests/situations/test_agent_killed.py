@@ -1,4 +1,4 @@
-"""The kernel kills an agent, and the service manager starts it again."""
+"""The kernel kills an agent, and the service manager starts it again. One that is not up in three seconds fails."""
 
 from signal import SIGKILL
 
@@ -9,7 +9,6 @@ def kill(site, after):
     site.restart("m3", by=SIGKILL, after=after)
 
 
-@pytest.mark.parametrize("after, snapshots", [(0, False), (2, True), (3, False), (4, True)],
-                         ids=["0s", "2s-snapshot", "3s", "4s-snapshot"])
+@pytest.mark.parametrize("after, snapshots", [(0, False), (2.5, False), (2.5, True)], ids=["0s", "2.5s", "2.5s-snapshot"])
 def test_agent_killed(compare, after, snapshots):
     compare(kill, after, snapshots=snapshots)

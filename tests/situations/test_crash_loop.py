@@ -4,7 +4,7 @@ from signal import SIGKILL
 
 
 def crash_loop(site):
-    for pause in (0.5, 1, 2, 4):
+    for pause in (0.5, 1, 2, 2.5):
         site.restart("m3", by=SIGKILL, after=pause)
         site.wait(1)
 

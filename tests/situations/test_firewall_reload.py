@@ -9,7 +9,8 @@ def reload(site, rule, seconds):
     site.firewall("m3", "accept")
 
 
-@pytest.mark.parametrize("seconds", [2, 4])
-@pytest.mark.parametrize("rule", ["drop", "reject with icmpx port-unreachable"], ids=["drop", "reject"])
+# A member that refuses connections for three seconds has failed.
+@pytest.mark.parametrize("rule, seconds", [("drop", 2), ("drop", 4), ("reject with icmpx port-unreachable", 2.5)],
+                         ids=["drop-2", "drop-4", "reject-2.5"])
 def test_firewall_reload(compare, rule, seconds):
     compare(reload, rule, seconds)

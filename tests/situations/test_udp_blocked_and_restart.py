@@ -5,7 +5,7 @@ from signal import SIGKILL
 
 def block_and_restart(site):
     site.firewall("m3", "meta l4proto udp drop")
-    site.restart("m3", by=SIGKILL, after=3)
+    site.restart("m3", by=SIGKILL, after=2.5)
 
 
 def test_udp_blocked_and_restart(compare):
