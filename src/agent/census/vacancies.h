@@ -3,10 +3,10 @@
  *
  * This is the rule of the alert SerfMembersFailed: the cluster is back to the size that it had before
  * the failure, and a later scale-down changes nothing. The agent applies it to each *group* of members
- * that have the same services, the same role, and names that begin with the same letters, so that
- * another web server does not stand in for a database. The tag `purpose` sets the pod that rotates the
- * key apart in the same way. The core keeps the size with the failure and hands it to new members,
- * because the replacement has not seen the cluster before. */
+ * that have the same services, names that begin with the same letters, and the same tags apart from
+ * those for a place or a version, so that another web server does not stand in for a database. The
+ * core keeps the size with the failure and hands it to new members, because the replacement has not
+ * seen the cluster before. */
 #ifndef CENSUS_VACANCIES_H
 #define CENSUS_VACANCIES_H
 
