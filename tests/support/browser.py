@@ -93,6 +93,10 @@ class Browser:
         self._tell("Emulation.setEmulatedMedia", features=[
             {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}])
 
+    def set_time_zone(self, name):
+        """An empty name restores that of the machine."""
+        self._tell("Emulation.setTimezoneOverride", timezoneId=name)
+
     def evaluate(self, expression):
         """Evaluates a JavaScript expression in the page and returns its value."""
         result = self._tell("Runtime.evaluate", expression=expression, returnByValue=True,

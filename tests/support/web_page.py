@@ -7,7 +7,7 @@ import pytest
 from agents import OURS, next_port, wait_until
 from browser import CHROMIUM, Browser
 
-HEADLINE = "document.querySelector('h1')?.textContent.replace(/ at [0-9:]+$/, '')"
+HEADLINE = "document.querySelector('h1')?.textContent.replace(/ (at|between [0-9:]+ \\S+ and) [0-9:]+ \\S+$/, '')"
 ROWS = "[...document.querySelectorAll('#rows tr:not(#details)')].map(row => row.cells[1].textContent)"
 LEVEL = "document.body?.dataset.level"
 CONNECTION = "document.querySelector('#connection')?.textContent"

@@ -81,6 +81,24 @@ static bool is_update(const struct finding *old, const struct finding *new)
     return old->kind != new->kind || old->urgent != new->urgent || has_other_members(old, new);
 }
 
+static uint32_t member_first_seen(const struct finding *origin, struct span member, uint32_t now)
+{
+    if (!origin)
+        return now;
+    for (size_t i = 0; origin->members_seen && i < origin->members.name_count; i++)
+        if (span_equal(origin->members.names[i], member))
+            return origin->members_seen[i];
+    return has_unlisted_members(origin) ? origin->first_seen : now;
+}
+
+static void date_members(struct finding *finding, const struct finding *origin, uint32_t now)
+{
+    size_t count = finding->members.name_count;
+    finding->members_seen = count > 0 ? calloc(count, sizeof *finding->members_seen) : NULL;
+    for (size_t i = 0; finding->members_seen && i < count; i++)
+        finding->members_seen[i] = member_first_seen(origin, finding->members.names[i], now);
+}
+
 void finding_changes_compare(const struct findings *before, struct findings *after, uint32_t now,
                              finding_change_callback *report, void *context)
 {
@@ -96,6 +114,7 @@ void finding_changes_compare(const struct findings *before, struct findings *aft
         struct finding *finding = &after->items[i];
         const struct finding *origin = is_matched ? origins[i] : NULL;
         finding->first_seen = origin ? origin->first_seen : now;
+        date_members(finding, origin, now);
         finding->was_urgent = finding->urgent || (origin && origin->was_urgent);
         if (!origin)
             report(context, HISTORY_FINDING_START, finding);
@@ -106,13 +125,25 @@ void finding_changes_compare(const struct findings *before, struct findings *aft
     free(continued);
 }
 
+/* A finding outlives the member with which it began, but must not keep that member's time. */
+static uint32_t start_of_current_members(const struct finding *finding)
+{
+    if (!finding->members_seen || has_unlisted_members(finding))
+        return finding->first_seen;
+    uint32_t earliest = UINT32_MAX;
+    for (size_t i = 0; i < finding->members.name_count; i++)
+        if (finding->members_seen[i] < earliest)
+            earliest = finding->members_seen[i];
+    return earliest;
+}
+
 void finding_changes_set_since(struct findings *findings, int64_t offset)
 {
     for (size_t i = 0; i < findings->count; i++) {
         struct finding *finding = &findings->items[i];
         bool is_partition = finding->kind == FINDING_CUT_OFF && finding->members.count > 0;
         if (finding->since == 0 && !is_failure(finding) && !is_partition)
-            finding->since = finding->first_seen + offset;
+            finding->since = start_of_current_members(finding) + offset;
     }
 }
 

@@ -19,8 +19,8 @@ typedef void finding_change_callback(void *context, enum history_kind change,
 void finding_changes_compare(const struct findings *before, struct findings *after, uint32_t now,
                              finding_change_callback *report, void *context);
 
-/* Gives each finding whose rule knows no start the time at which it was first seen. `offset`
- * converts that to Unix time. Failures that are spread over time keep none. */
+/* Gives each finding whose rule knows no start the time at which it first named any of its current
+ * members. `offset` converts that to Unix time. Failures that are spread over time keep none. */
 void finding_changes_set_since(struct findings *findings, int64_t offset);
 
 /* Returns the subject or the single member that a finding is about, or an empty span. */

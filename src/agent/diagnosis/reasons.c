@@ -4,6 +4,7 @@
 
 #include "array.h"
 #include "diagnose_input.h"
+#include "service_findings.h"
 #include "siphash.h"
 #include "utf8.h"
 #include "view_health.h"
@@ -21,9 +22,7 @@ enum {
 };
 
 #define QUERY_SPACING_NS (2 * NANOSECONDS_PER_S)
-/* A reason can change while the tags do not. A member that is not asked again is forgotten. */
-#define REFRESH_NS (30 * NANOSECONDS_PER_S)
-#define FORGET_NS  (2 * REFRESH_NS)
+#define FORGET_NS        NANOSECONDS_PER_MINUTE /* a member that is not asked again */
 
 struct member_reasons {
     uint64_t name;     /* a hash */
@@ -64,10 +63,12 @@ void reasons_append_answer(struct buffer *out, const struct local_services *loca
         const struct check_status *check = &local->checks[i];
         struct span service = span_text(check->service);
         uint64_t age = (loop_now() - check->since) / NANOSECONDS_PER_S;
-        if (check_is_a_problem(check) && failed_check_of(local, service) == check)
-            append_reason(out,
-                          (struct reason){service, span_text(check->reason), HEALTH_FAILING, age},
-                          size_max);
+        if (!check_is_a_problem(check) || failed_check_of(local, service) != check)
+            continue;
+        BUFFER(text, LOCAL_ANSWER_SIZE_MAX);
+        check_append_reason(&text, check);
+        append_reason(out, (struct reason){service, buffer_span(&text), HEALTH_FAILING, age},
+                      size_max);
     }
     for (size_t i = 0; i < local->maintenance_count; i++) {
         const struct maintenance_entry *entry = &local->maintenance[i];
@@ -124,6 +125,16 @@ static struct member_reasons *add_member(struct reasons *reasons, struct span na
     return &reasons->members[place];
 }
 
+/* A reason can change while the tags do not, so members are asked again and again. The interval leaves
+ * enough queries for all of them to have their turn. */
+static uint64_t refresh_interval(const struct reasons *reasons, uint64_t now)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < reasons->count; i++)
+        count += now - reasons->members[i].asked_at < FORGET_NS;
+    return (1 + count / MEMBERS_PER_QUERY) * QUERY_SPACING_NS;
+}
+
 void reasons_take_response(struct reasons *reasons, const struct effect *effect)
 {
     if (effect->kind != EFFECT_QUERY_RESPONSE || effect->answer.query != reasons->query)
@@ -143,9 +154,9 @@ struct report {
     const struct serf *serf;
     struct json_writer *json;
     struct span self, local_answer;
-    uint64_t now;
+    uint64_t now, refresh_interval;
     size_t instances;
-    bool is_asking; /* the next report may know more */
+    bool is_asking; /* a reason is missing that the next report may have */
     /* The members for the next query. The names are copies, because the core may free its own. */
     struct span targets[MEMBERS_PER_QUERY];
     uint8_t names[MEMBERS_PER_QUERY][MEMBER_NAME_SIZE_MAX];
@@ -155,15 +166,16 @@ struct report {
 static void ask_if_due(struct report *report, const struct service_instance *instance)
 {
     struct member_reasons *member = find_member(report->reasons, instance->member);
+    bool is_known = member && member->known_at >= instance->out_since &&
+                    report->now - member->known_at < FORGET_NS;
     if (member && member->asked_at >= instance->out_since &&
-        report->now - member->asked_at < REFRESH_NS) {
-        report->is_asking |= member->known_at < member->asked_at &&
-                             report->now - member->asked_at < QUERY_SPACING_NS;
+        report->now - member->asked_at < report->refresh_interval) {
+        report->is_asking |= !is_known && report->now - member->asked_at < QUERY_SPACING_NS;
         return;
     }
     if (report->target_count == MEMBERS_PER_QUERY ||
         (report->reasons->query && report->now - report->reasons->asked_at < QUERY_SPACING_NS)) {
-        report->is_asking = true;
+        report->is_asking |= !is_known;
         return;
     }
     if (!member && !(member = add_member(report->reasons, instance->member, report->now)))
@@ -172,7 +184,7 @@ static void ask_if_due(struct report *report, const struct service_instance *ins
     memcpy(name, instance->member.data, instance->member.size);
     report->targets[report->target_count++] = span_make(name, instance->member.size);
     member->asked_at = report->now;
-    report->is_asking = true;
+    report->is_asking |= !is_known;
 }
 
 static void send_query(const struct report *report, struct node *node)
@@ -260,7 +272,8 @@ void reasons_write(struct reasons *reasons, struct node *node, const struct serv
                             .json = json,
                             .self = self.name,
                             .local_answer = buffer_span(&local_answer),
-                            .now = census->taken};
+                            .now = census->taken,
+                            .refresh_interval = refresh_interval(reasons, census->taken)};
     json_key(json, "reasons");
     json_begin_array(json);
     for (size_t i = 0; i < census->service_count; i++)

@@ -55,6 +55,15 @@ static bool is_a_consequence(const struct local_services *local, const struct ch
            failed_check_of(local, span_text(check->service)) != check;
 }
 
+void check_append_reason(struct buffer *text, const struct check_status *check)
+{
+    if (!check->service)
+        buffer_printf(text, "machine check \"%s\": ", check->name);
+    else if (strchr(check->title, '"')) /* a service's only check has no name */
+        buffer_printf(text, "check \"%s\": ", check->name);
+    buffer_append_text(text, check->reason);
+}
+
 static void write_if_it_fits(struct json_writer *json, const struct buffer *text, size_t size_max)
 {
     const struct json_writer before = *json;
@@ -127,8 +136,13 @@ static void find_failing_service(const struct diagnose_input *input,
                                            members_of(&failing), "Service %.*s is failing on %s",
                                            SPAN_PRINT(service->name), buffer_text(&text));
     finding_set_subject(finding, service->name);
-    if (check && check->service && finding && finding_names_member(finding, input->node_name))
-        finding_set_reason(finding, span_text(check->reason));
+    if (!check || !finding || !finding_names_member(finding, input->node_name))
+        return;
+    buffer_reset(&text);
+    if (failing.total > 1) /* the others may have other reasons */
+        buffer_printf(&text, "%.*s: ", SPAN_PRINT(input->node_name));
+    check_append_reason(&text, check);
+    finding_set_reason(finding, buffer_span(&text));
 }
 
 /* No instance is healthy, although no check is known to fail. */

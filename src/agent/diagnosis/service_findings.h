@@ -22,4 +22,8 @@ void find_service_problems(const struct diagnose_input *input, struct findings *
 void write_maintenance_reasons(const struct local_services *local, size_t size_max,
                                struct json_writer *json);
 
+/* Appends why a check fails, for a place that names only a service, as in `machine check "health":
+ * exit status 1`. */
+void check_append_reason(struct buffer *text, const struct check_status *check);
+
 #endif

@@ -339,9 +339,8 @@ static bool is_worse(const json_t *problem, const json_t *other)
     return count_reporters(problem) > count_reporters(other);
 }
 
-/* Returns the reason that most members give for a failing check of the service, or "". A finding
- * without a reason of its own is quoted whole. */
-static const char *reason_of(json_t *merged, const json_t *failing)
+/* Returns the failing check of the service that most members report, or NULL. */
+static const json_t *usual_check(json_t *merged, const json_t *failing)
 {
     const json_t *kind = json_object_get(merged, string_of(failing, "kind")), *problem,
                  *best = NULL;
@@ -351,7 +350,23 @@ static const char *reason_of(json_t *merged, const json_t *failing)
             strcasecmp(subject_of(problem), subject_of(failing)) == 0 &&
             (!best || is_worse(problem, best)))
             best = problem;
-    return string_of(best, json_object_get(best, "reason") ? "reason" : "what");
+    return best;
+}
+
+/* Writes the check's reason, with its members if the service also fails on others. A finding without
+ * a reason of its own is quoted whole. */
+static void write_reason(const json_t *check, const json_t *failing, struct styled_text *text)
+{
+    json_int_t count = json_integer_value(json_object_get(failing, "count"));
+    bool is_shared = (json_int_t)count_reporters(check) >= count;
+    const char *reason = string_of(check, json_object_get(check, "reason") ? "reason" : "what");
+    if (!is_shared) {
+        styled_put(text, STYLE_PLAIN, span_text(" ("));
+        write_reporters(check, 2, text);
+    }
+    styled_put(text, STYLE_PLAIN, span_text(": "));
+    styled_put(text, STYLE_PLAIN, span_text(reason));
+    styled_put(text, STYLE_PLAIN, span_text(is_shared ? "" : ")"));
 }
 
 bool merged_findings_write_worst(json_t *merged, struct styled_text *text)
@@ -370,9 +385,9 @@ bool merged_findings_write_worst(json_t *merged, struct styled_text *text)
     }
     status_write_what(worst, text);
     status_write_culprits(worst, 2, text);
-    const char *reason = is_service_check(worst) ? "" : reason_of(merged, worst);
-    styled_put(text, STYLE_PLAIN, span_text(reason[0] ? ": " : ""));
-    styled_put(text, STYLE_PLAIN, span_text(reason));
+    const json_t *check = is_service_check(worst) ? NULL : usual_check(merged, worst);
+    if (check)
+        write_reason(check, worst, text);
     styled_end_line(text);
     return true;
 }

@@ -37,13 +37,15 @@ bool status_moment(const char *utc, char moment[MOMENT_SIZE])
 static void write_time(const json_t *finding, struct styled_text *text)
 {
     unsigned properties = finding_kind_named(text_of(finding, "kind"))->properties;
-    char moment[MOMENT_SIZE];
+    char moment[MOMENT_SIZE], last[MOMENT_SIZE];
     if (!status_moment(text_of(finding, "since"), moment))
         return;
     if (properties & FINDING_IS_RECURRING)
         styled_printf(text, STYLE_PLAIN, ", last at %s", moment);
     else if (!(properties & FINDING_IS_INCIDENT))
         styled_printf(text, STYLE_PLAIN, " (since %s)", moment);
+    else if (status_moment(text_of(finding, "last"), last))
+        styled_printf(text, STYLE_PLAIN, " between %s and %s", moment, last);
     else
         styled_printf(text, STYLE_PLAIN, " at %s", moment);
 }

@@ -1,5 +1,5 @@
 // The list of recent changes.
-import {DAY_MS, atMoment, moment, now, startTime} from "./clock.js";
+import {DAY_MS, atMoment, moment, now, shortMoment, startTime, zone} from "./clock.js";
 import {cluster} from "./cluster.js";
 import {$, brief, make, setText, update} from "./dom.js";
 import {byName, exact, number} from "./text.js";
@@ -73,10 +73,14 @@ function describe(change) {
   return [make("span", "", event === "user" ? "event " : event + " "), make("b", "name", exact(name)), detail ? brief("", " " + detail) : ""];
 }
 
+/** @param {string} time */
+const timeElement = time =>
+  Object.assign(make("time", "", shortMoment(Date.parse(time))), {dateTime: time, title: moment(Date.parse(time))});
+
 export function drawChanges() {
   const items = recentChanges().map(change => make("li", "",
-    Object.assign(make("time", "", moment(Date.parse(change.time))), {dateTime: change.time}), make("div", "", ...describe(change))));
-  const period = now() - startTime() < DAY_MS ? `since this agent started ${atMoment(startTime())}` : "in the last day";
+    timeElement(change.time), make("div", "", ...describe(change))));
+  const period = now() - startTime() < DAY_MS ? `since this agent started ${atMoment(startTime())}` : `in the last day, in ${zone(now())}`;
   setText($("changes-note"), items.length ? period : "");
   update($("changes"), items.length ? items : [make("li", "quiet", "None " + period)]);
 }

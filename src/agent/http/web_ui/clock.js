@@ -14,14 +14,24 @@ export const startTime = () => Date.parse(cluster.report?.since ?? "");
 
 export const minuteText = new Intl.DateTimeFormat("en", {hourCycle: "h23", hour: "2-digit", minute: "2-digit"}).format;
 const secondText = new Intl.DateTimeFormat("en", {hourCycle: "h23", timeStyle: "medium"}).format;
+const zoneParts = new Intl.DateTimeFormat("en", {timeZoneName: "short"});
 const dayText = new Intl.DateTimeFormat("en", {day: "numeric", month: "short"}).format;
 
 /** @param {number} time */
 const isOld = time => lastAnswer() + Date.now() - cluster.answeredAt - time > 20 * HOUR_MS;
 
-/** Returns the time of day, or the date if it was long ago.
+/** Returns the browser's time zone, such as "UTC" or "GMT+2". It depends on the time of year.
  * @param {number} time */
-export const moment = time => isNaN(time) ? "" : isOld(time) ? dayText(time) : secondText(time);
+export const zone = time => zoneParts.formatToParts(time).find(({type}) => type === "timeZoneName")?.value ?? "";
+
+/** Returns the time of day, or the date if it was long ago. It is for lists whose heading has the zone.
+ * @param {number} time */
+export const shortMoment = time => isOld(time) ? dayText(time) : secondText(time);
+
+/** Returns the time of day with its zone, and the date too if it was long ago.
+ * @param {number} time */
+export const moment = time =>
+  isNaN(time) ? "" : `${isOld(time) ? `${dayText(time)}, ${minuteText(time)}` : secondText(time)} ${zone(time)}`;
 
 /** @param {number} time */
 export const atMoment = time => (isOld(time) ? "on " : "at ") + moment(time);

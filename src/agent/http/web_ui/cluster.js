@@ -74,8 +74,9 @@ export const isIn = (member, state) => member.status === state || member.state =
 /** @type {(state: string, list: Member[]) => number} */
 export const countOf = (state, list) => list.filter(member => isIn(member, state)).length;
 
-/** @param {Member} member */
-export const stateText = ({status, state}) => state === status ? status : `${status}, ${state}`;
+/** Old data must not read as current, wherever it is shown.
+ * @param {Member} member */
+export const stateText = ({status, state}) => (isCurrent() ? "" : "last known: ") + (state === status ? status : `${status}, ${state}`);
 
 /** Returns when the member's state began, or NaN if that is not known. Its own `since` is about its status.
  * @param {Member} member */

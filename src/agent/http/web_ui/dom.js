@@ -21,7 +21,7 @@ export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
-/** Sets data attributes. input.js handles the clicks on `filter`, `status`, `sort`, `member` and `expand`.
+/** Sets data attributes. input.js handles the clicks on `filter`, `status`, `sort`, `member`, `expand` and `reset`.
  * @type {(element: HTMLElement, values: Record<string, string>) => HTMLElement} */
 export function data(element, values) {
   Object.assign(element.dataset, values);
@@ -42,7 +42,7 @@ export const pairs = list => list.map(([name, ...value]) => make("div", "", make
 
 /** Identifies a button by what it does, which stays the same when its text or its state changes.
  * @param {HTMLElement} button */
-const actionOf = ({dataset}) => JSON.stringify([dataset.filter, dataset.status, dataset.expand, dataset.member]);
+const actionOf = ({dataset}) => JSON.stringify([dataset.filter, dataset.status, dataset.expand, dataset.member, dataset.reset]);
 
 /** Replaces the children only if they differ, which preserves selected text, and keeps the focus.
  * @type {(box: Element, children: Content[]) => void} */

@@ -1,7 +1,7 @@
 // The language of the filter box. A member must match every term:
 //
 //   web              part of its name, its address, its state or a tag
-//   rack=iad-1       a whole tag, so not iad-10. Case is ignored unless a member has exactly this tag
+//   rack=iad-1       a whole tag, so not iad-10. Case and accents count only if a member has exactly this tag
 //   zone=New York    the same; the following words belong to the value if a member's tag continues so
 //   web-*, rack=i*   a pattern for the whole name or address, or for a whole tag
 //   "a b", a="b c"   a JSON string, in which * is no wildcard
@@ -10,8 +10,14 @@ import {view} from "./view.js";
 
 /** @typedef {(member: Member) => boolean} Term */
 
-/** @param {string} text */
-const fold = text => text.normalize().toLowerCase().replace(/\s+/g, " ");
+/** The letters that Unicode does not decompose into a plain letter and an accent.
+ * @type {Record<string, string>} */
+const PLAIN = {"\u00df": "ss", "\u00e6": "ae", "\u00f8": "o", "\u0111": "d", "\u0131": "i", "\u0142": "l", "\u0153": "oe"};
+
+/** Removes case and accents. Marks in scripts such as Devanagari and kana stay, because they make other words.
+ * @param {string} text */
+const fold = text => text.normalize("NFKD").toLowerCase().replace(/[\u0300-\u036f]/g, "")
+  .replace(/[\u00df-\u0153]/g, letter => PLAIN[letter] ?? letter).normalize().replace(/\s+/g, " ");
 
 /** @type {WeakMap<Member, {names: string[], tags: string[], whole: string}>} */
 const searchable = new WeakMap();

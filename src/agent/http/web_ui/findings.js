@@ -22,10 +22,11 @@ const EXPLAINED_BY = {"service-failing": "failing", "check-failing": "failing", 
 const NAMES = 8;
 
 /** @param {Finding} finding */
-function sentence({kind, what, since}) {
+function sentence({kind, what, since, last}) {
   if (!since) return what;
   const time = Date.parse(since);
   if (RECURRING.includes(kind)) return `${what}, last at ${moment(time)}`;
+  if (last) return `${what} between ${moment(time)} and ${moment(Date.parse(last))}`;
   return INCIDENTS.includes(kind) ? `${what} ${atMoment(time)}` : `${what} (since ${moment(time)})`;
 }
 

@@ -63,10 +63,11 @@ function toggleExpanded(key) {
 
 /** @param {MouseEvent} event */
 function onClick({target: clicked}) {
-  const target = clicked instanceof Element && clicked.closest("[data-filter], [data-status], [data-sort], [data-member], [data-expand]");
+  const target = clicked instanceof Element && clicked.closest("[data-filter], [data-status], [data-sort], [data-member], [data-expand], [data-reset]");
   if (!(target instanceof HTMLElement)) return;
-  const {sort, member, expand} = target.dataset;
+  const {sort, member, expand, reset} = target.dataset;
   if (sort) sortBy(sort);
+  else if (reset) show(reset === "member" ? {member: ""} : UNFILTERED);
   else if (expand) toggleExpanded(expand);
   else if (member === undefined) toggleFilter(target);
   else if (!$("rows").contains(target)) reveal(cluster.members.get(member));

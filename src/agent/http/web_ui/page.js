@@ -5,6 +5,7 @@ import {cluster} from "./cluster.js";
 import {$, all} from "./dom.js";
 import {drawFindings, drawHeadline} from "./findings.js";
 import {drawTable, filterTable, openButton} from "./member_table.js";
+import {drawNotices} from "./notices.js";
 import {drawOverview, filterOverview} from "./overview.js";
 import {drawTimeline} from "./timeline.js";
 import {showPressed} from "./view.js";
@@ -25,6 +26,7 @@ export function draw() {
   drawChanges();
   drawAgent(report);
   drawTimeline();
+  drawNotices();
   if (isFirst) openButton()?.scrollIntoView({block: "center"});  // the address names a member
 }
 
@@ -39,4 +41,5 @@ export function drawFiltered() {
   all(document, "[data-filter]").forEach(showPressed);
   filterOverview();
   filterTable();
+  drawNotices();
 }

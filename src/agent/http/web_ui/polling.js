@@ -12,8 +12,8 @@ async function fetchJson(path) {
   return answer.json();
 }
 
-// What the members and the history were last fetched for, and when the reasons are due.
-let membersRevision = "", historyRevision = "", reasonsDueAt = 0;
+// What the members and the history were last fetched for.
+let membersRevision = "", historyRevision = "";
 
 /** Revisions start over when the agent restarts.
  * @type {(report: StatusReport, key: "revision" | "members_revision") => string} */
@@ -37,11 +37,8 @@ async function readMembers(report) {
  * @param {Map<string, Member>} members */
 async function readReasons(members) {
   const isAnyOut = [...members.values()].some(({status, state}) => state !== status);
-  if (isAnyOut && members === cluster.members && Date.now() < reasonsDueAt) return cluster.reasons;
-  reasonsDueAt = 0;
-  /** @type {{reasons: Reason[], asking?: boolean}} */
-  const {reasons, asking} = isAnyOut ? await fetchJson("v1/reasons") : {reasons: []};
-  if (!asking) reasonsDueAt = Date.now() + SLOW_MS;
+  /** @type {{reasons: Reason[]}} */
+  const {reasons} = isAnyOut ? await fetchJson("v1/reasons") : {reasons: []};
   return groupBy(reasons, reason => reason.member);
 }
 

@@ -1,12 +1,12 @@
 // The timeline of the last hour: a bar for the failures in each minute, and a pin for each event.
-import {HOUR_MS, MINUTE_MS, minuteText, now, startTime} from "./clock.js";
+import {HOUR_MS, MINUTE_MS, minuteText, now, startTime, zone} from "./clock.js";
 import {cluster} from "./cluster.js";
-import {$, paint} from "./dom.js";
+import {$, paint, setText} from "./dom.js";
 import {plural, readable} from "./text.js";
 
 /** @typedef {ReturnType<typeof paint> & {x: (time: number) => number, base: number, end: number}} Strip */
 
-const OUTAGES = ["service-failing", "service-down", "job-failing"];
+const OUTAGES = ["service-failing", "service-down", "job-failing", "cron-failed"];
 const TOP = 14, TICK_MS = 10 * MINUTE_MS;
 
 // Returns the entries of the history in which a member, a service or a job fails. A finding counts
@@ -75,6 +75,7 @@ export function drawTimeline() {
   const isRecent = ({time}) => end - Date.parse(time) < HOUR_MS;
   const failures = failureEntries().filter(isRecent);
   const events = cluster.history.filter(entry => (entry.event === "user" || entry.event === "rollout") && isRecent(entry));
+  setText($("timeline-zone"), zone(end));
   drawAxis(strip);
   drawFailures(strip, failures);
   drawEvents(strip, events);

@@ -5,7 +5,7 @@ type Content = string | Node;
 
 interface Finding {
   kind: string; urgent: boolean; since: string | null; what: string; remedy: string;
-  members: string[]; count: number; service?: string; reason?: string;
+  members: string[]; count: number; service?: string; reason?: string; last?: string;
 }
 
 interface Service {

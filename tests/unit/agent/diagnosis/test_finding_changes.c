@@ -51,6 +51,20 @@ TEST_F(another_number_is_no_change_and_the_end_has_the_last_wording, NULL, tear_
     assert_changes(3, "-10 times@1;+5 times@3;");
 }
 
+TEST_F(the_time_of_a_finding_is_that_of_a_member_that_it_still_names, NULL, tear_down)
+{
+    const struct {
+        const char *members;
+        int64_t since;
+    } steps[] = {{"a", 1}, {"ab", 1}, {"bc", 2}, {"ac", 3}, {"a", 4}};
+    for (uint32_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        add(FINDING_SERVICE_FAILING, steps[i].members, "failing");
+        assert_changes(i + 1, i == 0 ? "+failing@1;" : "~failing@1;");
+        finding_changes_set_since(&previous, 0);
+        assert_int_equal(previous.items[0].since, steps[i].since);
+    }
+}
+
 TEST_F(failures_that_merge_into_a_group_have_not_ended, NULL, tear_down)
 {
     add(FINDING_FAILED, "a", "a failed");
