@@ -124,7 +124,7 @@ def test_each_column_sorts_in_the_direction_of_its_arrow(start, width):
         assert page.browser.evaluate(f"document.querySelector('[data-sort=\"{column}\"]').checkVisibility()")
         page.click(f"[data-sort='{column}']")
         page.wait(f"[{SORTED}, {ROWS}]", [[order], rows])
-    labels = "'Round trip:', 'Since:', 'Failures:'" if width < 640 else "'', '', ''"
+    labels = "'Round trip:', 'Since:', 'Failures:'" if width <= 1000 else "'', '', ''"
     page.wait(f"""[...document.querySelectorAll('[data-member=near] :is(.rtt, .since, .failures)')].every((cell, i) =>
       cell.checkVisibility()
       && getComputedStyle(cell, '::before').content.replace(/none|"/g, '').trim() === [{labels}][i])""", True)

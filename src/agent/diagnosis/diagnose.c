@@ -42,6 +42,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_lost_events(input, findings);
     find_full_tags(input, findings);
     find_proxy_problems(input, findings);
+    find_slow_stops(input, findings); /* before the maintenance that has caused them */
     find_service_problems(input, findings);
     find_job_problems(input, findings);
     find_local_problems(input, findings);

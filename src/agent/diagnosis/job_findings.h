@@ -1,4 +1,4 @@
-/* The finding `job-failing`, and the "jobs" of the findings report, which `serf status` and the web
+/* The findings `job-failing` and `job-stopping`, and the "jobs" of the findings report, which `serf status` and the web
  * UI display. */
 #ifndef DIAGNOSIS_JOB_FINDINGS_H
 #define DIAGNOSIS_JOB_FINDINGS_H
@@ -7,6 +7,7 @@
 #include "status_level.h"
 
 void find_job_problems(const struct diagnose_input *input, struct findings *findings);
+void find_slow_stops(const struct diagnose_input *input, struct findings *findings);
 
 /* The job's own level (verdict.h), and a sentence about a job for which that is not healthy. */
 enum status_level job_level(const struct job_count *job);

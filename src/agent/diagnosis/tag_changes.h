@@ -20,4 +20,7 @@ void tag_changes_append(struct buffer *out, struct span before, struct span afte
 bool tag_changes_describe(struct buffer *out, enum member_event_type type, struct span before,
                           struct span after, const struct local_services *local);
 
+/* Returns whether the member has taken over a job. */
+bool tag_changes_start_a_job(struct span before, struct span after);
+
 #endif

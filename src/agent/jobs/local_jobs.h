@@ -57,6 +57,9 @@ struct local_jobs_driver {
     void (*log)(void *context, enum log_level level, const char *text);
 };
 
+/* Returns the key of the job with this tag, or NULL if there is none. */
+const char *local_jobs_key_of(const struct local_jobs *jobs, const char *tag);
+
 /* Borrows `serf`. `seed` has RANDOM_SEED_SIZE bytes. Returns NULL if memory runs out. */
 struct local_jobs *local_jobs_new(const struct local_jobs_driver *driver, const struct serf *serf,
                                   const uint8_t *seed);

@@ -286,19 +286,40 @@ static void write_job_gauge(struct page *page, const struct job_census *census, 
         const struct job_count *job = &census->jobs[i];
         write_metadata(page, name, help, "gauge");
         buffer_printf(page->out, "%s{name=", name);
-        write_label(page->out, job->name);
+        write_label(page->out, job->title);
         buffer_printf(page->out, "} %" PRIu32 "\n",
                       of_problem ? job_has_problem(job) : job->runners);
+    }
+}
+
+/* A job that is simply running has one series, because there can be thousands of jobs. */
+static void write_job_activities(struct page *page, const struct job_count *job)
+{
+    static const char name[] = "serf_job_members";
+    for (enum job_activity each = JOB_WAITING; each < JOB_ACTIVITIES; each++) {
+        if (job->activities[each] == 0 && each != JOB_RUNNING)
+            continue;
+        write_metadata(
+            page, name,
+            "Live members on which each job is waiting, running or stopping; of these, only "
+            "running is reported while it is 0.",
+            "gauge");
+        buffer_printf(page->out, "%s{name=", name);
+        write_label(page->out, job->title);
+        buffer_printf(page->out, ",state=\"%s\"} %" PRIu32 "\n", job_activity_name(each),
+                      job->activities[each]);
     }
 }
 
 static void write_jobs(struct page *page, const struct job_census *census)
 {
     write_job_gauge(page, census, "serf_job_runners",
-                    "Live members that have claimed each job; 2 during a handover.", false);
+                    "Live members on which each job is running or stopping.", false);
     write_job_gauge(page, census, "serf_job_failing",
                     "1 while this job keeps failing on a member, or has had no runner for 30 s.",
                     true);
+    for (size_t i = 0; census && i < census->job_count && i < JOBS_REPORTED_MAX; i++)
+        write_job_activities(page, &census->jobs[i]);
 }
 
 static void write_cron_sample(struct page *page, const char *name, const char *help,

@@ -69,7 +69,10 @@ void rpc_run_hold_tag(struct rpc_session *session, const struct rpc_request *req
                       const struct tag *tags, size_t count)
 {
     BUFFER(error, 256);
+    const struct rpc_server_config *config = &session->server->config;
     bool done = true;
+    if (count == 1 && request->tags.job.size > 0)
+        config->name_job(config->context, request->tags.job);
     if (count == 0)
         rpc_session_release_tag(session);
     else if (count == 1)

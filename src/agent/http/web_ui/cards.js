@@ -9,9 +9,9 @@ import {expandButton, expanded, filterButton} from "./view.js";
 const CARDS = 48;
 const MARKS = {healthy: "alive", unknown: "unknown", warning: "unhealthy", urgent: "failed"};
 
-/** @type {(prefix: string, name: string, state: string, ...lines: Content[]) => HTMLElement} */
-const card = (prefix, name, state, ...lines) =>
-  data(filterButton(`${prefix}:${name}=*`, "card", mark(state, make("b", "name", exact(name))), ...lines), {card: state});
+/** @type {(tag: string, name: string, state: string, ...lines: Content[]) => HTMLElement} */
+const card = (tag, name, state, ...lines) =>
+  data(filterButton(`${tag}=*`, "card", mark(state, make("b", "name", exact(name))), ...lines), {card: state});
 
 /** @param {Service} service */
 const versionLines = ({version_detail: detail, mixed_versions: mixed, outdated_detail: outdated,
@@ -25,7 +25,7 @@ const versionLines = ({version_detail: detail, mixed_versions: mixed, outdated_d
 /** @param {Service} service */
 function serviceCard(service) {
   const {name, level, state, instances, healthy, detail} = service;
-  return card("svc", name, state === "maintenance" ? state : MARKS[level],
+  return card(`svc:${name}`, name, state === "maintenance" ? state : MARKS[level],
               make("span", "", instances ? `${number(healthy)} of ${number(instances)} healthy` : detail),
               make("span", "quiet", instances ? detail : ""), ...detail ? reasonLines(name) : [], ...versionLines(service));
 }
@@ -49,8 +49,8 @@ function drawSection(kind, items, makeCard) {
 /** @param {StatusReport} report */
 export function drawCards({services, jobs, cron_jobs: cronJobs = []}) {
   drawSection("service", services, serviceCard);
-  drawSection("job", jobs, ({name, level, summary, detail}) =>
-    card("job", name, MARKS[level], make("span", "", summary), make("span", "quiet", detail)));
+  drawSection("job", jobs, ({name, hash, level, summary, detail}) =>
+    card(`job:${hash ?? name}`, name, MARKS[level], make("span", "", summary), make("span", "quiet", detail)));
   drawSection("cron", cronJobs, cronCard);
 }
 

@@ -33,12 +33,13 @@ export const STATES = ["failed", "unreachable", "unhealthy", "maintenance", "lea
 const SERVICE_STATES = {passing: ["alive", "passing"], standby: ["standby", "on standby"], failing: ["unhealthy", "failing"],
                         maint: ["maintenance", "in maintenance"]};
 
-/** Returns the mark and the words for the value of a job's tag (job_tags.h).
+/** Returns the mark and the words for the value of a job's tag, by the rule of job_activity_of (job_tags.h).
  * @param {string} value */
 function jobState(value) {
   const words = value.split(":");
   if (words.includes("failing")) return ["unhealthy", "failing"];
-  if (words[0] === "running" && !words.includes("waiting")) return ["alive", words.includes("stopping") ? "stopping" : "running"];
+  if (words.includes("stopping")) return ["leaving", "stopping"];
+  if (words[0] === "running") return words.includes("waiting") || words.includes("pending") ? ["standby", "waiting"] : ["alive", "running"];
   if (words.includes("drained")) return ["maintenance", "in maintenance"];
   return ["standby", words.includes("waiting") ? "waiting" : words[0] === "stopped" ? "stopped" : "on standby"];
 }
@@ -59,8 +60,8 @@ export function readMember(listed) {
     ...listed,
     state: status === "alive" && worst ? worst : status,
     services,
-    jobs: tags.filter(isJob).map(([key, value]) => duty(key.replace(":", " "), jobState(value))),
-    plainTags: tags.filter(tag => !isJob(tag) && !/^serf:(stamp|watch):/.test(tag[0])
+    jobs: tags.filter(isJob).map(([key, value]) => duty(`job ${listed.tags[`serf:${key}`] ?? key.slice("job:".length)}`, jobState(value))),
+    plainTags: tags.filter(tag => !isJob(tag) && !/^serf:(stamp|watch|job):/.test(tag[0])
       && !(tag[0].startsWith("svc:") && Object.hasOwn(declared, tag[0].slice("svc:".length)))),
   };
 }

@@ -12,7 +12,7 @@ const INCIDENTS = "{{FINDING_IS_INCIDENT}}".split(" "), RECURRING = "{{FINDING_I
 
 /** The same as members_label in finding_kinds.c.
  * @type {Record<string, string>} */
-const MEMBERS_LABELS = {"service-failing": "failing", "service-down": "affected", "job-failing": "affected",
+const MEMBERS_LABELS = {"service-failing": "failing", "service-down": "affected", "job-failing": "affected", "job-stopping": "stopping",
                         "address-family": "affected", "tags-rejected": "rejected by"};
 
 /** The state of the instances whose reasons explain a kind of finding.

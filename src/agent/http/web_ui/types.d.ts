@@ -19,7 +19,7 @@ interface CronJob { name: string; level: Level; owner: string; time: string; sum
 interface StatusReport {
   name: string; time: string; since: string; revision: number; members_revision: number;
   level: Level; alone?: boolean; summary: string; findings: Finding[]; services: Service[];
-  jobs: {name: string; level: Level; summary: string; detail: string}[];
+  jobs: {name: string; hash?: string; level: Level; summary: string; detail: string}[];
   cron_jobs?: CronJob[];
   expiring_certificates?: {file: string; expires: string}[];
 }

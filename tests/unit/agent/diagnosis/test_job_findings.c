@@ -57,6 +57,7 @@ static void expect_after(uint32_t seconds, const char *expected)
     now += seconds * NANOSECONDS_PER_S;
     assert_true(job_census_take(&census, NULL, expectations, NULL, now));
     find_job_problems(&(struct diagnose_input){.jobs = &census}, &findings);
+    find_slow_stops(&(struct diagnose_input){.jobs = &census}, &findings);
     for (size_t i = 0; i < findings.count; i++)
         buffer_printf(&text, "%s%s", findings.items[i].urgent ? "!" : "", findings.items[i].what);
     assert_string_equal(buffer_text(&text), expected);
@@ -118,6 +119,32 @@ TEST_F(a_claim_that_is_waiting_is_not_a_runner, NULL, tear_down)
     set('b', STATUS_ALIVE, "running:5:drained:waiting");
     expect_after(0, "");
     expect_after(30, "!Job x has no runner: 2 candidates are waiting");
+}
+
+TEST_F(a_successor_waits_while_the_runner_stops_and_a_slow_stop_is_a_warning, NULL, tear_down)
+{
+    set('a', STATUS_ALIVE, "running:5:drained:stopping");
+    set('b', STATUS_ALIVE, "running:5:pending");
+    set('c', STATUS_ALIVE, "standby:5");
+    expect_after(0, "");
+    expect_in_report("\"state\":\"running\",\"runners\":[\"a\"],\"candidates\":3,\"summary\":"
+                     "\"stopping on a\",\"detail\":\"waiting on b, 1 on standby\",\"level\":"
+                     "\"healthy\",\"waiting\":[\"b\"],\"stopping\":[\"a\"]");
+    expect_after(29, "");
+    expect_after(1, "Job x is still stopping on a");
+    expect_in_report("\"level\":\"warning\"");
+    expect_after(3000, "Job x is still stopping on a");
+    set('a', STATUS_ALIVE, "drained:5");
+    set('b', STATUS_ALIVE, "running:5:stopping"); /* its time starts anew */
+    expect_after(1, "");
+}
+
+TEST_F(a_job_that_is_about_to_start_has_no_runner_and_no_problem, NULL, tear_down)
+{
+    set('a', STATUS_ALIVE, "running:5:pending");
+    expect_after(0, "");
+    expect_in_report("\"state\":\"no-runner\",\"runners\":[],\"candidates\":1,\"summary\":"
+                     "\"waiting on a\",\"detail\":\"\",\"level\":\"healthy\"");
 }
 
 TEST_F(a_job_that_was_stopped_on_purpose_is_not_reported, NULL, tear_down)
@@ -209,8 +236,7 @@ TEST_F(a_job_is_expected_by_its_key_or_by_its_hashed_name, NULL, tear_down)
     expect_after(0, "");
     expect_after(30, buffer_text(&message));
     expectations = &(struct text_list){keys + 1, 1};
-    buffer_append_text(&message, " for the key \"nightly backup\"");
-    expect_after(0, buffer_text(&message));
+    expect_after(0, "!Job nightly backup has no runner: no member is a candidate; expected one");
 }
 
 TEST_F(a_job_that_is_not_listed_may_go_away_but_not_fail, NULL, tear_down)

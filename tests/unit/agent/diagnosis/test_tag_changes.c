@@ -78,6 +78,21 @@ TEST(people_read_who_took_over_a_job_and_not_its_tag)
                   "took over backup, changed its tags: v 1 -> 2");
 }
 
+TEST(a_claim_is_no_takeover_until_the_job_has_started)
+{
+    assert_update("job:a=standby:5", "job:a=running:5:pending", "began waiting for a");
+    assert_update("job:a=running:5:pending", "job:a=running:5:waiting", "");
+    assert_update("job:a=running:5:waiting", "job:a=running:5:sticky", "took over a");
+    assert_update("job:a=running:5:pending", "job:a=standby:5", "stopped waiting for a");
+    assert_update("job:a=running:5:sticky", "job:a=running:5:stopping", "began stopping a");
+    assert_update("job:a=running:5:stopping", "job:a=running:5:pending", "gave up a");
+}
+
+TEST(a_hashed_job_gets_only_the_name_that_has_that_hash)
+{
+    assert_update("job:#2e26b6bd=running:5 serf:job:#2e26b6bd=backup", "", "gave up #2e26b6bd");
+}
+
 TEST(what_a_finding_reports_is_not_repeated)
 {
     assert_update("svc:db=1:passing", "svc:db=1:failing", "");
