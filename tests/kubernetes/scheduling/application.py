@@ -34,13 +34,13 @@ def _lease_permissions():
 class Application(contextlib.ExitStack):
     """A namespace of its own, which is deleted at the end. `directory` keeps the ledger and the logs of all pods."""
 
-    def __init__(self, kubernetes, directory, systems):
+    def __init__(self, kubernetes, directory, systems, program="scheduler.py"):
         super().__init__()
         self.kubernetes, self.directory, self.systems = kubernetes, directory, systems
         self.jobs, self.workload = [], ""
         self.shared = directory / "shared"
         shutil.copytree(REPOSITORY / "clients/python/cserf", self.shared / "cserf")
-        shutil.copy(Path(__file__).with_name("scheduler.py"), self.shared)
+        shutil.copy(Path(__file__).with_name(program), self.shared / "scheduler.py")
         subprocess.run(["chmod", "-R", "a+rX", self.shared], check=True)
         self.ledger = Ledger(self.shared)
         self.namespace = Namespace(kubernetes, f"scheduler-{next(_numbers)}", "privileged", "app=webapp")
