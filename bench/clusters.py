@@ -5,6 +5,7 @@ write a line the moment a member joins, leaves or fails in their view (`EventMem
 no coalescing delays it. So the reader can be one process that wakes up now and then, instead of a
 client for every agent on the processors that are being measured."""
 
+import base64
 import contextlib
 import os
 import re
@@ -20,6 +21,7 @@ import agents  # noqa: E402
 import rpc  # noqa: E402
 from processes import cpu_seconds  # noqa: E402
 
+KEY = bytes(range(32))  # as in gossip_traffic.c
 EVENT = re.compile(rb"serf: EventMember(Join|Leave|Failed|Reap): (\S+)")
 JOIN = b"EventMemberJoin"
 LOOK_SECONDS = 0.02      # between two looks at the logs
@@ -30,7 +32,9 @@ REJOIN_SECONDS = 3       # how long settle() leaves convergence to gossip
 
 class Agent(agents.Agent):
     """An agent that ends with the benchmark's process namespace, and is started without a fork of
-    the whole interpreter."""
+    the whole interpreter. It has a key, as every recommended installation does."""
+
+    has_key = True
 
     def __init__(self, directory, program, name, *extra, **options):
         self.directory = Path(directory)
@@ -38,6 +42,9 @@ class Agent(agents.Agent):
 
     def new_path(self, stem, suffix):
         return self.directory / f"{stem}{suffix}"
+
+    def arguments(self):
+        return super().arguments() + [f"-encrypt={base64.b64encode(KEY).decode()}"] * self.has_key
 
     def spawn(self):
         with open(self.log_path, "ab" if self.process else "wb") as log:

@@ -8,7 +8,7 @@ import time
 from collections import Counter
 
 from clusters import Cluster
-from traffic import PEER_PORT, Traffic, address_of, exchange
+from traffic import PEER_PORT, Traffic, address_of, exchange, seal
 import protocol  # type: ignore
 
 SUFFIX_LETTERS = "bcdfghjklmnpqrstvwxz2456789"  # Kubernetes draws the names of pods from these.
@@ -46,7 +46,7 @@ def join_and_leave(cluster: Cluster, count: int) -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         for datagram in leaves:
             for agent in cluster.agents:
-                sender.sendto(datagram, (agent.host, protocol.PORT))
+                sender.sendto(seal(datagram), (agent.host, protocol.PORT))
             time.sleep(PAUSE_SECONDS)
 
 

@@ -1,8 +1,6 @@
 """The rows about what one agent pays for a deploy in batches, with the settings of `serf setup` and a strict service."""
 
-import base64
 import contextlib
-import os
 import socket
 import threading
 import time
@@ -45,11 +43,11 @@ def open_port() -> Iterator[None]:
 
 @contextlib.contextmanager
 def instances(bench: Any, count: int) -> Iterator[Cluster]:
-    program, key = bench.programs[0], base64.b64encode(os.urandom(32)).decode()
+    program = bench.programs[0]
     cluster = Cluster(bench.directory, program, count)
     for agent in cluster.agents:
         handler = f"{program.path} maint -rpc-addr={agent.rpc_address} -service={SITE} -run=true"
-        agent.config = {"encrypt_key": key, "failover_time": "500ms", "services": {SITE: {"port": PORT, "strict": True}},
+        agent.config = {"failover_time": "500ms", "services": {SITE: {"port": PORT, "strict": True}},
                         "snapshot_path": str(bench.directory / f"{agent.name}-of-{count}.snapshot"),
                         "event_handlers": [f"query:deploy-{SITE}={handler}"]}
     with open_port(), cluster:

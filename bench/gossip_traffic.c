@@ -14,7 +14,8 @@
  * floor that the agents are held against: a loop that takes COUNT datagrams, one blocking call
  * each, and does nothing with them ("echo": and sends back a datagram for each).
  *
- * A packet is what a peer without compression sends: one message behind a checksum. */
+ * A packet is what a peer without compression sends: one message behind a checksum, encrypted
+ * with the benchmark's key, whose bytes count from 0 to 31. */
 #include "endpoint.h"
 #include "packet.h"
 #include "serf_message.h"
@@ -367,6 +368,13 @@ int main(int count, char **words)
     random_init(&traffic.random, seed);
     wire_codec_init(&traffic.codec, &traffic.random);
     traffic.codec.compress = false;
+    uint8_t key[32];
+    for (size_t i = 0; i < sizeof key; i++)
+        key[i] = (uint8_t)i;
+    traffic.codec.keyring = keyring_new();
+    if (!traffic.codec.keyring ||
+        keyring_add(traffic.codec.keyring, span_make(key, sizeof key)) != KEYRING_OK)
+        die("keyring");
     compound_init(&traffic.compound);
     buffer_init(&traffic.datagram, PACKET_SIZE_MAX);
     traffic.descriptor = open_socket(traffic.port);

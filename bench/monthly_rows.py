@@ -2,10 +2,8 @@
 
 The clusters run side by side, and a firewall counter for each tells their packets apart."""
 
-import base64
 import contextlib
 import json
-import os
 import subprocess
 import time
 from typing import Any, Callable, Iterator
@@ -50,17 +48,13 @@ def bytes_during(clusters: list[str], action: Callable[[], None]) -> list[int]:
 
 
 def monthly_rows(bench: Any) -> Iterator[Row]:
-    keys: dict[str, dict[str, str]] = {
-        "unencrypted": {}, "encrypted": {"encrypt_key": base64.b64encode(os.urandom(32)).decode()}}
     clusters: dict[str, Cluster] = {}
     with contextlib.ExitStack() as stack:
         for name, (profile, config) in SETTINGS.items():
-            for encryption, key in keys.items():
-                directory = bench.directory / f"monthly-{len(clusters)}"
-                directory.mkdir()
-                cluster = stack.enter_context(Cluster(directory, bench.programs[0], MEMBERS, profile, config | key))
-                assert cluster.settle(bench.cutoff(bench.scale.settle_cutoff)), "the cluster did not converge"
-                clusters[f"{name}, {encryption}"] = cluster
+            directory = bench.directory / f"monthly-{len(clusters)}"
+            directory.mkdir()
+            clusters[name] = stack.enter_context(Cluster(directory, bench.programs[0], MEMBERS, profile, config))
+            assert clusters[name].settle(bench.cutoff(bench.scale.settle_cutoff)), "the cluster did not converge"
         time.sleep(bench.scale.idle_seconds)
         totals = bytes_of_each(list(clusters.values()), bench.scale.monthly_seconds)
     for name, total in zip(clusters, totals):  # One member sends each packet, and another receives it.

@@ -35,6 +35,7 @@ def tags(number: int, jobs: int) -> bytes:
 @contextlib.contextmanager
 def large_cluster(bench: Any, jobs: int) -> Iterator[Agent]:
     agent = Agent(bench.directory, bench.programs[0], "status", "-disable-compression")
+    agent.has_key = False  # Its simulated peers are plain.
     agent.extra.append(f"-http-addr={agent.host}")
     peer = protocol.ProbedPeer(next_host())
     try:

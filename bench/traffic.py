@@ -1,11 +1,15 @@
 """The other side: members that exist only as an address which answers pings, senders of gossip, and
 exchanges of state that tell an agent about thousands of members."""
 
+import os
 import socket
+import struct
 import subprocess
 from functools import lru_cache
 
-from clusters import ROOT
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+from clusters import KEY, ROOT
 import protocol  # of the interop tests, whose folder `clusters` has put on the path
 
 PEER_PORT = 7947
@@ -78,11 +82,22 @@ def exchange_of_sources(count):
                               protocol.serf_state())
 
 
+def seal(plain, additional=b""):
+    """Encrypts a datagram, with version 1 of the format."""
+    nonce = os.urandom(12)
+    return b"\1" + nonce + AESGCM(KEY).encrypt(nonce, plain, additional)
+
+
+def seal_stream(plain):
+    header = struct.pack(">BI", protocol.ENCRYPT, len(seal(b"")) + len(plain))
+    return header + seal(plain, header)
+
+
 def exchange(agent, request):
     """Hands the agent a push/pull; returns when it has answered."""
     with protocol.StreamPeer(agent) as stream:
         stream.socket.settimeout(EXCHANGE_SECONDS)
-        stream.socket.sendall(request)
+        stream.socket.sendall(seal_stream(request))
         stream.read(1)
         stream.socket.shutdown(socket.SHUT_WR)
 
