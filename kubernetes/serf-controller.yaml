@@ -14,7 +14,7 @@ spec:
       labels:
         name: serf
     spec:
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 90
       containers:
         - name: serf
           image: cserf:0.17.0

@@ -7,7 +7,7 @@ metadata:
   labels:
     name: serf-pod
 spec:
-  terminationGracePeriodSeconds: 30
+  terminationGracePeriodSeconds: 90
   containers:
     - name: serf
       image: cserf:0.17.0

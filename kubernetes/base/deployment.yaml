@@ -23,8 +23,8 @@ spec:
       automountServiceAccountToken: false
       # The agent does not need the variables that Kubernetes sets for each Service.
       enableServiceLinks: false
-      # SERF_AGENT_LEAVE_TIMEOUT plus 15 s.
-      terminationGracePeriodSeconds: 30
+      # A minute for jobs to stop, SERF_AGENT_LEAVE_TIMEOUT, and 15 s more.
+      terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
         runAsUser: 7946

@@ -29,7 +29,7 @@ configMapGenerator:
       # Seed nodes listed here replace SERF_DISCOVERY_ADDRESS.
       - SERF_AGENT_RETRY_JOIN=
       - SERF_AGENT_RETRY_INTERVAL=30s
-      # If you change it, set terminationGracePeriodSeconds to the same time plus 15 s.
+      # If you change it, set terminationGracePeriodSeconds to the same time plus 75 s.
       - SERF_AGENT_LEAVE_TIMEOUT=15s
       # The agent does not start without the Secret serf-keyring, unless you change this to `disabled`.
       - SERF_AGENT_ENCRYPTION=required

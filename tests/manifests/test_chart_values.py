@@ -134,7 +134,7 @@ def test_numbers_may_be_texts_and_amounts_have_any_form_of_kubernetes(tmp_path):
     objects = rendered(tmp_path, texts)
     assert workload(objects)["spec"]["replicas"] == 5
     assert {port["containerPort"] for port in agent_of(objects)["ports"]} == {7950, 8000}
-    assert pod_of(workload(objects))["spec"]["terminationGracePeriodSeconds"] == 3615
+    assert pod_of(workload(objects))["spec"]["terminationGracePeriodSeconds"] == 3675
 
 
 @pytest.mark.parametrize("words, reason", [

@@ -133,7 +133,7 @@ def test_the_seed_s_pods_have_the_time_to_leave_that_the_agent_takes_by_default(
     source = (REPOSITORY / "src/agent/config/config.c").read_text("utf-8")
     leave = int(re.search(r'"leave_timeout".*?\.initial = (\d+) \* SECOND', source, re.S)[1])
     (item,) = parse(seed(name))
-    assert pod_of(item)["spec"]["terminationGracePeriodSeconds"] == leave + 15
+    assert pod_of(item)["spec"]["terminationGracePeriodSeconds"] == leave + 75
 
 
 @pytest.mark.parametrize("name", BUILT)

@@ -8,12 +8,12 @@ from manifests import containers_of, pod_of
 
 
 def check_grace(objects):
-    """The leave timeout and 15 s more, the job's pod and that of `helm test` too."""
+    """A minute for jobs, the leave timeout and 15 s more, the job's pod and that of `helm test` too."""
     leave = re.fullmatch(r"(?:(\d+)m)?(?:(\d+)s)?", settings(objects)["SERF_AGENT_LEAVE_TIMEOUT"])
     seconds = 60 * int(leave[1] or 0) + int(leave[2] or 0)
     periods = {item["kind"]: pod_of(item)["spec"]["terminationGracePeriodSeconds"]
                for item in objects if pod_of(item)}
-    assert periods and set(periods.values()) == {seconds + 15}, periods
+    assert periods and set(periods.values()) == {seconds + 75}, periods
     return seconds
 
 

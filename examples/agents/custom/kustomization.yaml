@@ -6,7 +6,7 @@ replicas:
     count: 4
 configMapGenerator:
   # Keep SERF_AGENT_HTTP_ADDR, which the probes depend on. If you change SERF_AGENT_LEAVE_TIMEOUT, set the pod's
-  # terminationGracePeriodSeconds to the new timeout plus 15 s.
+  # terminationGracePeriodSeconds to the new timeout plus 75 s.
   - name: serf-settings
     behavior: merge
     literals:

@@ -28,7 +28,7 @@ spec:
           serviceAccountName: serf-key-rotation
           automountServiceAccountToken: false
           enableServiceLinks: false
-          terminationGracePeriodSeconds: 30
+          terminationGracePeriodSeconds: 90
           securityContext:
             runAsNonRoot: true
             runAsUser: 7946
