@@ -132,6 +132,8 @@ def test_a_sender_that_outruns_the_cluster_is_told_to_wait(cluster):
 @pytest.mark.parametrize("method, target", [("GET", "/v1/watch?event=none"), ("POST", "/v1/query/q?timeout=30m")])
 def test_streams_are_limited_and_end_with_their_clients(agent, method, target):
     api = Api(agent)
+    if method == "POST":  # A query ends at once if nothing could answer it.
+        agent.cluster.cleanup.callback(api.watch("?event=q").close)
     connections = [api.connect() for _ in range(256)]
     responses = [api.start(method, target, connection=connection) for connection in connections]
     assert {response.status for response in responses} == {200}

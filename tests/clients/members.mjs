@@ -75,6 +75,8 @@ async function messages() {
   seen.event = await eventually(() => events.length === 3 && events.sort());
   const selections = [{}, { service: "shop" }, { tags: { zone: "ea" } }, { tags: { zone: "ea.*" } }, { nodes: ["web-3", "web-9"] }];
   seen.query = await Promise.all(selections.map((selection) => ask("name", "", selection)));
+  second.answer("broken", () => Promise.reject(new Error("broken")));
+  seen["no answer"] = await ask("broken");
   first.answer("size", (query) => "x".repeat(Number(query.text)));
   const nodes = ["web-1"];
   seen.limits = await Promise.all([

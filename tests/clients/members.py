@@ -79,6 +79,8 @@ def messages():
     seen["event"] = eventually(lambda: len(events) == 3 and sorted(events))
     seen["query"] = [ask("name"), ask("name", service="shop"), ask("name", tags={"zone": "ea"}),
                      ask("name", tags={"zone": "ea.*"}), ask("name", nodes=["web-3", "web-9"])]
+    second.answer("broken", lambda query: 1 / 0)
+    seen["no answer"] = ask("broken")
     first.answer("size", lambda query: "x" * int(query.text))
     seen["limits"] = [*(outcome(lambda: first.send(name, "x" * size))
                         for name, size in (("n", 481), ("n", 482), ("n" * 40, 440), ("n" * 40, 441))),

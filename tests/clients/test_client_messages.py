@@ -25,6 +25,27 @@ def test_events_and_queries_cross_languages(apps, language, agent, neighbor):
     assert sender("ask", name, "", {"tags": {"role": "db"}}) == {}
 
 
+def test_a_query_does_not_wait_for_a_member_that_has_no_answer_but_does_for_one_that_may(apps, language, cluster, agent,
+                                                                                         neighbor):
+    """The query's timeout is longer than the test's. To `serf query`, a member without an answer stays silent, as in Serf."""
+    def ask(*nodes, timeout=3600):
+        return sender("ask", "size", "hello", {"nodes": nodes, "timeout": timeout})
+
+    cluster.grow(OURS, "handler", "-event-handler=query:size=sleep 1.5; echo late", join=[agent])
+    sender, broken = apps.start(language, agent), apps.start(language, neighbor)
+    broken("add_broken_callbacks", "size")
+    assert ask("web-1", "web-2", "handler") == {"web-1": "no-response", "web-2": "no-response", "handler": "late\n"}
+    done = agent.run("query", "-node=web-1", "-node=web-2", "-timeout=1500ms", "size")
+    assert done.returncode == 0 and "Exit status" not in done.stderr
+    other = apps.start(OTHER[language], neighbor)
+    other("hang", "size")
+    assert ask("web-2", timeout=2) == {"web-2": "timeout"}
+    other("answer", "size")
+    assert ask("web-2") == {"web-2": "hello from web-1"}
+    other.kill()
+    assert ask("web-2") == {"web-2": "no-response"}
+
+
 def test_a_burst_of_events_beyond_the_rate_limit_arrives_whole_and_once(apps, language, cluster):
     agent = cluster.agent(OURS, "web-1", config={"event_bandwidth": 100_000, "max_queue_depth": 128})
     sender, receiver = apps.start(language, agent), apps.start(OTHER[language], cluster.grow(OURS, "web-2", join=[agent]))

@@ -22,6 +22,7 @@ OBSERVATIONS = {
     "event": ["web-1: hello", "web-2: hello", "web-3: hello"],
     "query": [ANSWERS, {"web-2": ANSWERS["web-2"]}, {}, {"web-1": ANSWERS["web-1"]},
               {"web-3": ANSWERS["web-3"], "web-9": "gone"}],
+    "no answer": dict.fromkeys(MEMBERS, "no-response"),
     "limits": ["ok", "too-large", "ok", "too-large", "ok", "too-large", 978, True],
     "peers": [[["web-2", {"shop": 8080}]], [["web-1", {}], ["web-2", {"shop": 8080}]]],
     "owners": [max(MEMBERS, key=lambda name: sha256(f"{key}\n{name}".encode()).digest()) for key in "abcd"],

@@ -157,6 +157,7 @@ bool query_plan_init(struct query_plan *plan, const struct serf *serf,
         .tags = plan->tags,
         .acknowledge = true, /* lets the core retry with the members that missed the query */
         .statuses = true,
+        .declines = true,
     };
     if (!read_timeout(arguments, &plan->parameters.timeout, error) ||
         !add_tag_filters(plan, &plan->selection, error) ||

@@ -212,6 +212,26 @@ TEST(status_is_sent_only_on_request_and_only_without_a_response)
     serf_node_free(node);
 }
 
+TEST(a_query_is_declined_only_if_its_sender_allows_it_and_then_gets_no_response)
+{
+    struct serf_node *node = serf_node_with_peers(4);
+    struct query_message query = sample_query();
+    query.flags = QUERY_FLAG_STATUS;
+    receive_query(node, &query);
+    serf_decline(node->serf, node->network->now, 1);
+    host_drain(node->network, node->host);
+    assert_int_equal(node->sent_count, 0);
+    query.id = 78;
+    query.flags |= QUERY_FLAG_DECLINE;
+    receive_query(node, &query);
+    serf_decline(node->serf, node->network->now, 2);
+    assert_false(serf_respond(node->serf, node->network->now, 2, span_text("late"), IGNORED_ERROR));
+    host_drain(node->network, node->host);
+    assert_int_equal(node->sent_count, 1);
+    assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->flags, 0x18);
+    serf_node_free(node);
+}
+
 /* The output must also fit when the response is relayed. */
 TEST(status_carries_the_tail_of_long_output)
 {
