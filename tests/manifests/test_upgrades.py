@@ -24,7 +24,8 @@ IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/
                        r"StatefulSet/[^/]+/spec/(serviceName|podManagementPolicy|volumeClaimTemplates/\d+/(metadata|spec)/.*)|"
                        r"Service/[^/]+/spec/clusterIP|(Cluster)?RoleBinding/[^/]+/roleRef/.*|Secret/[^/]+/type")
 # The fields whose paths contain one of these have been corrected or removed since the last release.
-CORRECTED = ("/terminationGracePeriodSeconds",  # jobs have a minute to stop
+CORRECTED = ("/SerfFinding/expr",  # cron jobs have an alert of their own
+             "/terminationGracePeriodSeconds",  # jobs have a minute to stop
              "/env/SERF_AGENT_KEYRING_FILE/", "/volumes/keyring/", "/volumeMounts/keyring/",  # the copy is in /dev/shm
              "/volumes/run/", "/volumeMounts/run/", "/env/SERF_AGENT_RPC_ADDR/", "/rotate/command/5",  # as is the socket
              "/initContainers/serf/env/SERF_AGENT_TAG_DC/",  # SERF_ONLY_TAGS clears it
