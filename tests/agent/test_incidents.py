@@ -92,7 +92,7 @@ def test_a_failing_service_has_its_start_and_reason_on_every_member(cluster):
     assert web.run("status", "-all", "-check").returncode == 2
     wait_output(web, "0 of 2 instances are healthy; failing: db-1, db-2\n", "history")
     with socket.create_server(("127.0.0.1", port), backlog=1000):
-        wait_output(databases[0], r"Service db is failing on .*refused\n(.*\n)*.*ended after \S+: Service db", "history")
+        wait_output(databases[0], r"Service db is failing on .*refused\)?\n(.*\n)*.*ended after \S+: Service db", "history")
 
 
 def test_a_full_response_says_that_there_are_more_findings_and_the_fix_is_still_shown(cluster):

@@ -86,6 +86,7 @@ def test_rules_and_dashboard_use_metrics_that_the_agent_exports(agent):
         names = samples(page)
         return {"serf_events_total", "serf_queries_total",
                 "serf_agent_invoke_seconds_count"} <= set(names) and names, page
+    agent.cli("run", "-if-owner", "report", "--", "true")
     told = wait_until(counted, "an event, a query and a run of a handler are counted")
     text = "\n".join(expressions())
     released = tuple(re.findall(r"(?m)^\| `(serf_\w+)", (DIRECTORY.parent / "docs/metrics.md").read_text("utf-8")))
