@@ -65,3 +65,13 @@ def test_the_command_that_repeats_a_violation_disables_the_mechanism_too():
 def test_misuse_of_without_exits_with_status_2(words, error):
     done = simulate(*words)
     assert done.returncode == 2 and error in done.stderr
+
+
+@pytest.mark.parametrize("fault", ["link loss 40%", "link delay 300ms..900ms", "pause any 3 for 4s", "block all to 1"])
+def test_refusals_change_nothing_while_every_agent_runs(fault, tmp_path):
+    """Equal digests mean equal traffic and equal false positives, both during the fault and in the idle time after it."""
+    scenario = tmp_path / "running.scenario"
+    scenario.write_text(f"members 10\nat 0s start all join service\nat 10s {fault}\nat 40s heal\nrun 90s\n", "utf-8")
+    digests = [json.loads(simulate("--format", "json", *options, scenario).stdout)["digest"]
+               for options in ([], ["--without", "refused-probe"])]
+    assert digests[0] == digests[1]
