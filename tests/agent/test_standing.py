@@ -39,7 +39,8 @@ def test_a_candidate_says_that_it_cannot_reach_the_api_server_until_it_can(clust
 def test_a_survivor_keeps_its_job_if_dns_is_lost_with_the_other_node(cluster):
     resolver, name_server, api_server = cluster.directory / "resolv.conf", next_host(), (next_host(), next_port())
     resolver.write_text(f"nameserver {name_server}\n")
-    launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c", f'mount --bind {resolver} /etc/resolv.conf && exec "$@"', "sh"]
+    launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c",
+                f'mount --bind {resolver} /etc/resolv.conf && exec "$@"', "sh"]
     if subprocess.run([*launcher, "true"], check=False, capture_output=True).returncode:
         pytest.skip("mount namespaces are not available")
     names = NameServer(name_server)
