@@ -43,6 +43,7 @@ def test_a_query_does_not_wait_for_a_member_that_has_no_answer_but_does_for_one_
     other("answer", "size")
     assert ask("web-2") == {"web-2": "hello from web-1"}
     other.kill()
+    neighbor.members()  # By its response, the agent has noticed the closed connection.
     assert ask("web-2") == {"web-2": "no-response"}
 
 
