@@ -49,6 +49,18 @@ def test_a_member_that_is_down_stops_a_rotation_until_it_is_pruned(cluster, keys
     assert keys(agent, f"-remove={OLD}")[0] == 0
 
 
+@pytest.mark.parametrize("keys", [on_a_terminal, after_setup])
+def test_no_member_switches_to_a_key_until_one_that_missed_it_has_it_too(cluster, keys):
+    agent = with_keyring(cluster, "web-1")
+    install(agent)
+    with_keyring(cluster, "web-2", join=[agent])
+    code, text = keys(agent, f"-use={NEW}")
+    assert code == 1 and "1 live member(s)" in text and "serf keys -install" in text
+    assert agent.run("keys", f"-remove={NEW}").returncode == 0, "it has not become the primary key of any member"
+    install(agent)
+    assert keys(agent, f"-use={NEW}")[0] == 0
+
+
 @pytest.mark.parametrize("configured, refused", [([OLD], ["use", "remove"]), ([OLD, NEW], ["remove"]), ([NEW, OLD], [])])
 def test_a_member_that_would_restart_with_a_useless_encrypt_key_stops_a_rotation(cluster, configured, refused):
     agent = with_keyring(cluster, "web-1")

@@ -6,7 +6,6 @@
 
 #include "base64.h"
 #include "pair_list.h"
-#include "time_units.h"
 #include "readable_text.h"
 #include "words.h"
 
@@ -14,8 +13,6 @@ enum {
     KEY_TEXT_SIZE = 64,
     REASONS_SHOWN = 3,
 };
-
-#define KEY_CALL_TIMEOUT_NS (2 * NANOSECONDS_PER_MINUTE) /* longer than any key query takes */
 
 static struct rpc_client *connect_agent(const struct client_options *options, struct buffer *error)
 {

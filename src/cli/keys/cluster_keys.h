@@ -8,6 +8,9 @@
 #include "client_options.h"
 #include "keyring.h"
 #include "pair_list.h"
+#include "time_units.h"
+
+#define KEY_CALL_TIMEOUT_NS (2 * NANOSECONDS_PER_MINUTE) /* longer than any key query takes */
 
 /* Runs a key operation on all members and waits for their responses. `key` is base64, or "" for
  * RPC_LIST_KEYS. `response` is valid until the client's next call. Returns false with the reason in

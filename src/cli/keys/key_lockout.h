@@ -5,8 +5,8 @@
 #include "client_options.h"
 
 /* Returns whether RPC_USE_KEY or RPC_REMOVE_KEY with this base64 key would lock out a member that is
- * down, or one that forgets the change when it restarts. If so, it names them and the fix on standard
- * error. A member that cannot tell what it would forget (restart_keys.h) is no obstacle. */
+ * down, lacks the key, or forgets the change when it restarts. If so, it gives the reason and the fix on
+ * standard error. A member that cannot tell what it would forget (restart_keys.h) is no obstacle. */
 bool key_change_locks_out(const struct client_options *options, struct rpc_client *client,
                           enum rpc_command command, const char *key);
 
