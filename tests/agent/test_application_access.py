@@ -1,5 +1,6 @@
 """An application in rpc_users, on the agent's Unix socket. test_access.py has its rights for each request."""
 
+import json
 import os
 import struct
 import subprocess
@@ -9,7 +10,7 @@ import pytest
 from agents import OURS, TIMEOUT_S, run
 from http_api import Api, Watcher
 from namespace import NEEDS_ROOT, can_switch_user
-from rpc import RpcClient
+from rpc import RpcClient, RpcError
 from users import AGENT_USER, OTHER_USER, THIRD_USER, acting_as, as_user, socket_of_agent_user, sockets_of
 
 pytestmark = pytest.mark.skipif(not can_switch_user(), reason=NEEDS_ROOT)
@@ -115,3 +116,27 @@ def test_an_application_does_not_get_that_query_over_rpc_and_does_not_count_as_i
     for name in ("deploy-web", "load"):
         agent.cli("query", "-timeout=100ms", name)
     assert client.next_record()["Name"] == b"load"
+
+
+@pytest.mark.parametrize("hold", [False, True])
+def test_an_applications_tags_are_text_and_leave_space_for_maintenance(cluster, hold):
+    agent = cluster.agent(OURS, "a", profile="local", config={"rpc_users": ADMITTED})
+    with sockets_of(OTHER_USER):
+        client = cluster.cleanup.enter_context(RpcClient(agent))
+    for tags in {"x": b"\xff" * 300}, {b"\xff": "x"}, {"role": b"\xff\x81\xa7svc:web\xac9000:passing"}:
+        with pytest.raises(RpcError, match="not UTF-8"):
+            client.call("tags", {"Tags": tags, "Hold": hold})
+    with pytest.raises(RpcError, match="exceeds limit"):
+        client.call("tags", {"Tags": {"x": "a" * 500}, "Hold": hold})
+    client.call("tags", {"Tags": {"x": "\u00e9" * 200}, "Hold": hold})
+    agent.cli("maint", "-enable")
+
+
+def test_an_administrator_may_fill_the_tags_and_an_application_then_keeps_its_jobs(cluster):
+    agent = start(cluster)
+    assert api_of(agent).call("PATCH", "/v1/tags", json.dumps({"x": "a" * 500})).error[1] == "tags-refused"
+    api_of(agent, 0).ok("PATCH", "/v1/tags", json.dumps({"x": "a" * 500, "y": ""}))
+    api_of(agent).ok("PATCH", "/v1/tags", json.dumps({"y": None}))
+    job = agent.background("run", "-delay=100ms", "nightly", "--", "echo", "working", launcher=as_user(OTHER_USER),
+                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert "working" in next(line for line in job.stdout if "working" in line or "exceeds" in line)

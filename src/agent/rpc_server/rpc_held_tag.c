@@ -41,7 +41,7 @@ void rpc_session_release_tag(struct rpc_session *session)
     if (!session->held_tag)
         return;
     if (config->hold_tag)
-        config->hold_tag(config->context, span_text(session->held_tag), NULL, IGNORED_ERROR);
+        config->hold_tag(config->context, span_text(session->held_tag), NULL, false, IGNORED_ERROR);
     free(session->held_tag);
     session->held_tag = NULL;
 }
@@ -55,8 +55,9 @@ static bool hold(struct rpc_session *session, const struct tag *tag, struct buff
         return buffer_refuse(error, "a connection can hold only one tag");
     if (is_held_by_another(session, tag->key))
         return buffer_refuse(error, RPC_TAG_IS_HELD);
+    bool is_restricted = !rpc_caller_may(&session->caller, RPC_RIGHT_OPERATE);
     char *key = span_copy_text(tag->key);
-    if (!key || !config->hold_tag(config->context, tag->key, &tag->value, error)) {
+    if (!key || !config->hold_tag(config->context, tag->key, &tag->value, is_restricted, error)) {
         free(key);
         return false;
     }

@@ -236,7 +236,7 @@ static bool fake_report(void *context, struct span name, uint64_t seconds, bool 
 }
 
 static void fake_set_tags(void *context, const struct tag *set, size_t set_count,
-                          const struct span *deleted, size_t deleted_count, node_done *done,
+                          const struct span *deleted, size_t deleted_count, bool, node_done *done,
                           void *done_context)
 {
     (void)context;
@@ -247,7 +247,7 @@ static void fake_set_tags(void *context, const struct tag *set, size_t set_count
     begin(done, done_context);
 }
 
-static bool fake_hold_tag(void *context, struct span key, const struct span *value,
+static bool fake_hold_tag(void *context, struct span key, const struct span *value, bool,
                           struct buffer *error)
 {
     (void)context, (void)error;
