@@ -217,6 +217,31 @@ def test_a_cluster_that_is_connected_at_import_works_under_each_test_client(agen
     assert run_script("python", agent, source) == ([], "")
 
 
+def test_a_cache_from_before_a_cluster_was_opened_again_serves_no_stale_value():
+    run_script("python", None, """
+        import asyncio, unittest
+        from cserf.testing import MemoryCluster
+
+        async def main():
+            members = MemoryCluster()
+            reader, writer = members.connect("reader"), members.connect("writer").cache("pages", {})
+            async with reader:
+                kept = reader.cache("pages", {})
+            async with reader:
+                assert [kept.get("home", lambda: text) for text in "ab"] == ["a", "a"]
+                writer.invalidate("home")
+                assert kept.get("home", lambda: "c") == "c"
+                fresh = reader.cache("pages", {})
+                assert [kept.get("home", lambda: text) for text in "de"] == ["d", "e"] and not kept.active
+                assert [fresh.get("home", lambda: text) for text in "fg"] == ["f", "f"]
+                kept.invalidate("home")
+                assert fresh.get("home", lambda: "h") == "h"
+                unittest.TestCase().assertRaisesRegex(ValueError, "already exists", reader.cache, "pages", {})
+
+        asyncio.run(main())
+    """)
+
+
 def test_a_closed_cluster_that_the_application_has_made_standalone_refuses_work_as_a_real_one_does():
     run_script("python", None, """
         import unittest, cserf
