@@ -145,6 +145,7 @@ class Site:
         self.last_change = self.end = None
         self.begun, self.bytes_before = now(), 0
         self._serial, self._deploying = itertools.count(1), threading.Event()
+        self._sending = threading.Lock()
         threading.Thread(target=self._deploy, daemon=True).start()
 
     # --- agents ---
@@ -322,11 +323,12 @@ table inet wall {{
     def _deploy(self):
         while self.end is None:
             time.sleep(1)
-            if self._deploying.is_set():
-                try:
-                    self.deploy(self.deployer)
-                except (KeyError, OSError, EOFError):
-                    pass  # no agent can send one now
+            with self._sending:
+                if self._deploying.is_set():
+                    try:
+                        self.deploy(self.deployer)
+                    except (KeyError, OSError, EOFError):
+                        pass  # no agent can send one now
 
     def begin(self):
         """Starts measuring, once the initial machines are up."""
@@ -341,7 +343,9 @@ table inet wall {{
                 machine.happened[-1] = (machine.happened[-1][0], GONE, machine.host)
 
     def stop_events(self):
-        self._deploying.clear()
+        """Waits for an event that is being sent, which would otherwise get no time to arrive and count as lost."""
+        with self._sending:
+            self._deploying.clear()
 
     def finish(self):
         self.end = now()
