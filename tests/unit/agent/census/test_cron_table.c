@@ -112,14 +112,26 @@ TEST(the_previous_minutes_call_does_not_pass_for_this_one)
 
 TEST(a_call_matches_within_a_minute_in_either_direction)
 {
-    struct cron_job early = {}, too_early = {}, late = {};
+    struct cron_job early = {}, late = {};
     call(&early.record, NIGHT - MINUTE);
-    call(&too_early.record, NIGHT - 2 * MINUTE);
     call(&late.record, NIGHT + MINUTE);
     assert_true(cron_job_match_call(&early, NIGHT, 3 * SECOND));
-    assert_false(cron_job_match_call(&too_early, NIGHT, CRON_SKEW_MS));
     assert_true(cron_job_match_call(&late, NIGHT, MINUTE));
     assert_true(cron_job_match_call(&late, NIGHT + MINUTE, 0));
+}
+
+TEST(a_delayed_call_matches_a_recent_run_once_and_only_as_a_last_resort)
+{
+    struct cron_job delayed = {}, yesterday = {}, frequent = {};
+    call(&delayed.record, NIGHT - 30 * MINUTE);
+    call(&yesterday.record, NIGHT - DAY);
+    call(&frequent.record, NIGHT - 3 * MINUTE);
+    call(&frequent.record, NIGHT - 2 * MINUTE);
+    assert_false(cron_job_match_call(&delayed, NIGHT, MINUTE));
+    assert_true(cron_job_match_call(&delayed, NIGHT, CRON_SKEW_MS));
+    assert_false(cron_job_match_call(&delayed, NIGHT + 30 * MINUTE, CRON_SKEW_MS));
+    assert_false(cron_job_match_call(&yesterday, NIGHT, CRON_SKEW_MS));
+    assert_false(cron_job_match_call(&frequent, NIGHT, CRON_SKEW_MS));
 }
 
 TEST(only_a_routine_run_of_a_frequent_job_leaves_the_digest_alone)
