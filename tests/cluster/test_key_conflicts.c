@@ -187,6 +187,72 @@ TEST_F(a_newcomer_whose_seeds_are_silent_at_first_still_yields_to_them, begin, e
     assert_conflicts_for(60, "..NN");
 }
 
+/* --- seed nodes that are down --- */
+
+TEST_F(a_newcomer_that_has_waited_for_minutes_still_yields_if_it_meets_another_one_first, begin,
+       end)
+{
+    start_cluster(1, old_key);
+    network->service_down = true;
+    network->stale_names = &network->hosts[0].endpoint;
+    network->stale_name_count = 1;
+    network->links[2][0].connects_lost = true;
+    start(2, 2, new_key);
+    network_run(network, SECONDS(90));
+    network_heal(network);
+    network->stale_names = nullptr;
+    start(3, 3, new_key);
+    network_run(network, SECONDS(5));
+    assert_conflicts_for(60, "..NN");
+}
+
+static bool first_has_stopped_waiting(struct network *)
+{
+    return serf_standing_facts(network->hosts[0].serf).list != MEMBER_LIST_NOT_JOINED;
+}
+
+TEST_F(a_seed_node_that_has_just_stopped_waiting_does_not_yield_to_its_late_peer, begin, end)
+{
+    start(0, 1, old_key);
+    const struct endpoint seeds[] = {network->hosts[0].endpoint, network->hosts[1].endpoint};
+    network_kill(network, &network->hosts[1]);
+    network->service_down = true;
+    network->stale_names = seeds;
+    network->stale_name_count = 2;
+    assert_true(network_run_until(network, SECONDS(90), first_has_stopped_waiting));
+    start(1, 1, new_key);
+    network_run(network, SECONDS(1));
+    assert_conflicts_for(60, ".N");
+}
+
+/* Two members find each other without their only seed node, which then starts with another key. */
+static void start_stray_seed_after(uint32_t seconds)
+{
+    start(0, 0, new_key);
+    network_kill(network, &network->hosts[0]);
+    network->service_down = true;
+    network->stale_names = &network->hosts[0].endpoint;
+    network->stale_name_count = 1;
+    start(1, 2, old_key);
+    host_join(network, &network->hosts[1], ENDPOINT_TEXT(&network->hosts[2].endpoint));
+    network_run(network, SECONDS(seconds));
+    assert_true(network_agrees(network));
+    start(0, 0, new_key);
+    network_run(network, SECONDS(10));
+}
+
+TEST_F(members_that_have_done_without_their_seed_node_do_not_yield_to_it, begin, end)
+{
+    start_stray_seed_after(70);
+    assert_conflicts_for(120, "...");
+}
+
+TEST_F(new_members_yield_to_a_seed_node_that_is_merely_late, begin, end)
+{
+    start_stray_seed_after(20);
+    assert_conflicts_for(120, ".NN");
+}
+
 /* Replaces one pod at a time, as each of the steps that encrypt or label a running cluster does. */
 static void roll_without_conflict(const char *key)
 {

@@ -6,8 +6,9 @@
  *
  * - A *newcomer* has been refused ever since it started. It may have met other newcomers, as the pods
  *   of a rollout with a wrong key do, so each says in its push/pulls that it is one. A member is
- *   *established* after a few joins without a conflict. There is none if it has joined established
- *   members, or has returned to the addresses in its snapshot, and its side is the larger one.
+ *   *established* after a few joins without a conflict, or once it has stopped waiting for silent seed
+ *   nodes. There is no conflict if it has joined established members, or has returned to the addresses
+ *   in its snapshot, and its side is the larger one.
  * - A member is *locked out* if it has lost at least half of its cluster, their addresses refuse it, and
  *   no key query has reached it since. It has then missed a rotation, whereas the members that took part
  *   have had such a query. Members that crash and return to their addresses with another key look alike,
@@ -40,6 +41,9 @@ struct key_conflict_state {
 
 /* Takes the result of a JOIN_ATTEMPT or JOIN_CHECK, after seed_refusals_join_ended. */
 void key_conflict_join_ended(struct serf *serf, const struct join *join);
+
+/* Call after such a join if it has reached no other member, once list_trust.h knows of it too. */
+void key_conflict_found_no_peer(struct serf *serf);
 
 /* Call before the member gets new seed nodes. */
 void key_conflict_seeds_changing(struct serf *serf);
