@@ -11,7 +11,8 @@ void find_failed_join(const struct diagnose_input *input, struct findings *findi
 /* Appends a finding if this agent is apart from its cluster. Call it after find_failures. */
 void find_separation(const struct diagnose_input *input, struct findings *findings);
 
-/* Gives the findings about jobs the fix for that. */
+/* Gives the findings about jobs the fix for that. If a cut is only presumed, because the API server
+ * was unreachable anyway, they and the finding about the cut say how to resume. */
 void blame_separation(const struct diagnose_input *input, struct findings *findings);
 
 /* Call it after find_failed_join, whose finding already names the seed nodes of a lone agent. */

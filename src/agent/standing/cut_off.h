@@ -71,4 +71,7 @@ void cut_off_next_round(struct cut_off *state, struct remote_members remote, boo
 /* Returns whether the witness has failed so many tests that it no longer counts. */
 bool cut_off_lacks_witness(const struct cut_off *state);
 
+/* For a node that is cut off, returns whether that is only presumed, as in the third situation. */
+bool cut_off_is_presumed(const struct cut_off *state);
+
 #endif

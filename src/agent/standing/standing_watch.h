@@ -50,7 +50,7 @@ bool standing_watch_update(struct standing_watch *watch, uint64_t now);
 void standing_watch_call_accepted(struct standing_watch *watch, size_t number);
 
 /* Returns whether this member is a candidate for a job, but cannot rely on the API server to notice a
- * cut. */
+ * cut, or presumes a cut for that reason. */
 bool standing_watch_lacks_witness(const struct standing_watch *watch);
 
 #endif
