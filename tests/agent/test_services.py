@@ -252,8 +252,9 @@ def test_a_damaged_maintenance_file_is_an_error(cluster, tmp_path):
 
 def test_space_for_maintenance_is_reserved_and_the_reason_gets_what_is_left(cluster):
     agent = cluster.agent(OURS, "a", config={"services": {"web": 80}})
-    assert agent.run("tags", "-set=x=" + "y" * 473).returncode == 1
-    agent.cli("tags", "-set=x=" + "y" * 472)
+    assert agent.run("tags", "-set=x=" + "y" * 492).returncode == 1
+    agent.cli("tags", "-set=x=" + "y" * 491)
+    agent.cli("tags", "-set=x=" + "y" * 472)  # with the service's tag, a reason would make the tags large
     agent.cli("maint", "-enable", "-reason=new kernel")
     assert agent.info()["tags"]["serf:maint"] == "on"
     agent.cli("tags", "-delete=x")
