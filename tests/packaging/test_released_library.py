@@ -51,6 +51,6 @@ def test_a_released_program_passes_with_the_current_library(release, private_net
         release / "tests/unit/leak_check.c", *release.glob("src/base/*.c"), *release.glob("src/wire/msgpack*.c"),
         release / "src/rpc/rpc_message.c",
         "-o", release / name, "-Wl,--gc-sections,--wrap=setenv", f"-L{LIBRARY}", f"-Wl,-rpath,{LIBRARY}", "-lcserf",
-        "-lcmocka", "-lm", "-pthread")
+        "-lcmocka", "-lcrypto", "-lm", "-pthread")
     tests = set(re.findall(r"(?m)^TEST(?:_F)?\((\w+)", source.read_text("utf-8"))) - OF_THAT_VERSION
     assert f"{len(tests)} test(s) run" in run(release / name, *tests)
