@@ -126,7 +126,7 @@ def test_a_deploy_works_with_agents_of_the_last_release(site):
     old, new = site.start("b")
     done = site.serf(*DEPLOY, "v2")
     assert (done.returncode, site.restarts(), version(new)) == (0, "ab", "v2")
-    assert ("version on a is unconfirmed" in done.stderr) == (version(old) is None)
+    assert version(old) == "v2" and "unconfirmed" not in done.stderr
 
 
 @pytest.mark.usefixtures("hashicorp_serf")

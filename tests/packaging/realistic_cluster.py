@@ -29,7 +29,7 @@ COMMANDS = (*WITH_JSON, *(re.sub(r"^\S+", r"\g<0> -format=json", command) for co
             "wait -service=web -alive=2", "wait -service=mail -timeout=100ms")
 STREAMING_COMMANDS = ("watch", "watch -format=json", "monitor -format=json")
 HTTP_ROUTES = ("/health/live", "/health/ready", "/metrics", "/v1/members", "/v1/stats", "/v1/coordinates", "/v1/findings",
-               "/v1/history", "/v1/unknown")
+               "/v1/history", "/v1/reasons", "/v1/unknown")
 API_ROUTES = ("/v1/members", "/v1/members?service=web", "/v1/members?service=mail", "/v1/owner/backup",
               "/v1/owner/backup?service=mail")
 # These facts are left out, because one release does not have them in every run.
