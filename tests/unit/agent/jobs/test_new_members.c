@@ -90,6 +90,21 @@ TEST(a_name_that_returns_after_a_leave_does_not_wait_but_after_a_crash_it_does)
     }
 }
 
+TEST(a_leave_soon_after_a_crash_does_not_cut_the_wait_short)
+{
+    start(1, 2, "stop_timeout=30s", 0);
+    struct pod *runner = world_runner(0)->pod, *standby = &world.pods[1 - runner->host->number];
+    pod_kill_agent(standby, SECONDS(1));
+    world_run(SECONDS(4));
+    pod_restart_agent_gracefully(standby);
+    world_run(SECONDS(8));
+    remove_pod(runner);
+    world_run(SECONDS(15));
+    assert_int_equal(world.runners[0], 0);
+    assert_ptr_equal(runner_after(SECONDS(45)), standby);
+    world_end();
+}
+
 TEST(a_member_that_has_to_wait_holds_up_none_whose_wait_ends_sooner)
 {
     start(1, 3, "stop_timeout=30s", 0);
