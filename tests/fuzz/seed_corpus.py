@@ -25,8 +25,9 @@ SUMMARY = {"Cluster": 9, "Floor": 904, "IDFrom": 1, "IDSums": b"\0\7", "IDs": b"
            "Stopping": True, "Sums": b"abcd", "Topics": b"\7",
            "At": 2**50, "AtIsOwn": True, "LastAge": 2**20, "LastLTime": 904, "Settled": True}
 EXTENDED_STATE = bytes([p.SERF_PUSH_PULL]) + p.pack({
-    "EventLTime": 5000, "EventSummary": SUMMARY, "Horizon": 300, "Time": 1700000000,
-    "Events": [{"Events": [{"Age": 2**33, "At": 2**50, "CC": True, "ID": 7, "Name": "e", "Payload": b"x"}], "LTime": 904}],
+    "EventLTime": 5000, "EventSummary": SUMMARY, "Horizon": 300, "New": True, "Time": 1700000000,
+    "Events": [{"Events": [{"Age": 2**33, "At": 2**50, "CC": True, "ID": 7, "Name": "e", "Payload": b"x", "Wall": 2**50}],
+                "LTime": 904}],
     "Failed": [{"Addr": p.address("10.0.0.5"), "Age": 9, "Meta": b"", "Name": "down", "Port": 7946, "Replaced": True,
                 "Vsn": bytes(6)}]})
 PARTIAL_STATE = p.message(p.PUSH_PULL, {"Nodes": 0, "Partial": True, "UserStateLen": len(EXTENDED_STATE)}) + EXTENDED_STATE
