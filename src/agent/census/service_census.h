@@ -17,7 +17,8 @@
  *
  * A check counts as failing until it first passes, and the tags do not tell that from a real
  * failure. The census therefore remembers which instances it has seen before, and gives a new one a
- * grace period. */
+ * grace period. An instance that has not passed since its last maintenance gets no new one, so that a
+ * catch-up that keeps failing is reported. */
 #ifndef AGENT_SERVICE_CENSUS_H
 #define AGENT_SERVICE_CENSUS_H
 
