@@ -13,9 +13,9 @@ AFTER_SETUP = ["unshare", "--mount", "sh", "-c", "mount -t tmpfs tmpfs /var/lib 
                'touch /var/lib/serf-setup/etc/serf/cluster.json && exec "$@"', "sh"]
 
 
-def with_keyring(cluster, name, program=OURS, **options):
+def with_keyring(cluster, name, program=OURS, keys=(OLD,), **options):
     path = cluster.new_path(name, ".keyring")
-    path.write_text(json.dumps([OLD]), "ascii")
+    path.write_text(json.dumps(keys), "ascii")
     return cluster.grow(program, name, f"-keyring-file={path}", profile="local", **options)
 
 
@@ -51,8 +51,7 @@ def test_a_member_that_is_down_stops_a_rotation_until_it_is_pruned(cluster, keys
 
 @pytest.mark.parametrize("keys", [on_a_terminal, after_setup])
 def test_no_member_switches_to_a_key_until_one_that_missed_it_has_it_too(cluster, keys):
-    agent = with_keyring(cluster, "web-1")
-    install(agent)
+    agent = with_keyring(cluster, "web-1", keys=(OLD, NEW))  # Gossip could still bring -install to the next member.
     with_keyring(cluster, "web-2", join=[agent])
     code, text = keys(agent, f"-use={NEW}")
     assert code == 1 and "1 live member(s)" in text and "serf keys -install" in text
