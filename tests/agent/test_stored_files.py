@@ -2,10 +2,13 @@
 
 import json
 import shutil
+import time
+from datetime import datetime
 
 import pytest
 
 from agents import OURS, REPOSITORY
+from moved_clock import MovedClock
 from release_fleet import Fleet, Machine
 
 STORED = REPOSITORY / "tests/stored"
@@ -33,6 +36,19 @@ def test_an_agent_has_its_keys_tags_maintenance_and_peers_back(cluster, tmp_path
     cluster.wait_left(peer)
     listed = agent.cli("keys", "-list")
     assert len(keys) == 2 and all(key in listed for key in keys)
+
+
+@releases_with("snapshot.cron")
+def test_an_agent_shows_its_cron_jobs_as_it_did_before(cluster, tmp_path, release):
+    def facts(jobs):
+        return [[job[key] for key in ("name", "state", "owner", "time", "last_run")] for job in jobs]
+
+    shutil.copy(STORED / release / "snapshot.cron", tmp_path)
+    shown, clock = stored_json(release, "cron-jobs.json"), MovedClock(tmp_path)
+    clock.set(round(datetime.fromisoformat(shown[0]["time"]).timestamp() - time.time()) + 3600)  # Records expire.
+    agent = cluster.prepare(OURS, "keeper", f"-snapshot={tmp_path}/snapshot")
+    agent.variables = clock.variables
+    assert facts(json.loads(agent.start().cli("status", "-format=json"))["cron_jobs"]) == facts(shown)
 
 
 def boot_with_versions(fleet, name, versions):
