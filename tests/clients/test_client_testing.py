@@ -123,6 +123,22 @@ def test_a_member_in_memory_stops_only_once_its_work_has_returned_and_shards_spr
     assert output == ["web-2"]
 
 
+def test_a_dozen_clusters_cause_no_warning_and_each_stops_its_job_at_the_exit():
+    output, log = run_script("node", None, """
+        (async () => {
+          const members = new (require("cserf/testing").MemoryCluster)();
+          const work = (name) => (signal) => new Promise(() => signal.addEventListener("abort", () => console.log(name)));
+          for (let number = 0; number < 12; number++) {
+            (await members.connect(`web-${number}`)).job(`job ${number}`, work(number));
+            await members.runner(`job ${number}`);
+            await (await members.connect(`closed-${number}`)).close();
+          }
+          process.exit();
+        })();
+    """)
+    assert (output, log) == ([str(number) for number in range(12)], "")
+
+
 def test_a_query_ends_once_every_process_of_each_member_has_answered_or_declined(language):
     output, log = run_script(language, None, {"python": """
         import time
