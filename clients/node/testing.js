@@ -29,7 +29,7 @@ class MemoryCluster {
 
   /** @type {api.MemoryCluster["runner"]} */
   async runner(job, timeout = TIMEOUT_MS) {
-    const find = () => [...this.#network.candidates].find((each) => each.job === job && each.role === "running");
+    const find = () => this.#network.jobs.get(job)?.values().find(({ role }) => role === "running");
     const runner = await within(timeout, this.#network.until(find));
     if (!runner) throw new Error(`the job "${job}" has no runner after ${timeout} ms`);
     return runner.member.name;
@@ -40,7 +40,7 @@ class MemoryCluster {
     const network = this.#network;
     const member = network.members.get(name);
     if (!member) throw new TypeError(`no running member is named "${name}"`);
-    const own = () => [...network.candidates].filter((candidate) => candidate.member === member);
+    const own = () => [...network.jobs.values()].flatMap((candidates) => [...candidates]).filter((candidate) => candidate.member === member);
     const working = () => own().find(({ role }) => role !== "standby");
     member.isLeaving = true;
     network.assignJobs();

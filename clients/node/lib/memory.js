@@ -61,6 +61,8 @@ class Candidate {
   reason = "";
   /** @type {Json[]} */
   #records = [];
+  #isOpen = true;
+  #wake = () => {};
 
   /** @param {Member} member @param {Request} request */
   constructor(member, request) {
@@ -70,27 +72,34 @@ class Candidate {
   }
 
   get hasInput() {
-    return this.#records.length > 0 || !this.member.network.candidates.has(this);
+    return this.#records.length > 0 || !this.#isOpen;
   }
 
   async read() {
     const { network } = this.member;
-    if (this.role === "starting" && this.#records.length === 0) this.tell("running");
-    await network.until(() => this.hasInput);
-    if (!network.candidates.has(this)) throw new UnavailableError("the agent has closed the connection", "disconnected");
+    if (this.role === "starting" && this.#records.length === 0) {
+      this.role = "running";
+      network.emit("change");
+    }
+    if (!this.hasInput) await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
+    if (!this.#isOpen) throw new UnavailableError("the agent has closed the connection", "disconnected");
     return this.#records.splice(0);
   }
 
   close() {
-    this.member.network.candidates.delete(this);
-    this.member.network.assignJobs();
+    const { network } = this.member;
+    this.#isOpen = false;
+    network.jobs.get(this.job)?.delete(this);
+    network.assign(this.job);
+    this.#wake();
+    network.emit("change");
   }
 
-  /** @param {Candidate["role"]} role @param {Json[]} records */
-  tell(role, ...records) {
+  /** @param {Candidate["role"]} role @param {Json} record */
+  tell(role, record) {
     this.role = role;
-    this.#records.push(...records);
-    this.member.network.emit("change");
+    this.#records.push(record);
+    this.#wake();
   }
 }
 
@@ -98,8 +107,8 @@ class Candidate {
 class Network extends EventEmitter {
   /** @type {Map<string, Member>} */
   members = new Map();
-  /** @type {Set<Candidate>} */
-  candidates = new Set();
+  /** @type {Map<string, Set<Candidate>>} */
+  jobs = new Map();
   /** @type {Map<string, (Json | undefined)[]>} By a query's ID: the responses of a member's watchers, or undefined for none. */
   queries = new Map();
   clock = 0;
@@ -131,12 +140,14 @@ class Network extends EventEmitter {
   }
 
   assignJobs() {
-    for (const [job, candidates] of Map.groupBy(this.candidates, ({ job }) => job)) this.#assign(job, candidates);
+    for (const job of this.jobs.keys()) this.assign(job);
     this.emit("change");
   }
 
-  /** @param {string} job @param {Candidate[]} candidates */
-  #assign(job, candidates) {
+  /** @param {string} job */
+  assign(job) {
+    const candidates = [...this.jobs.get(job) ?? []];
+    if (candidates.length === 0) this.jobs.delete(job);
     const eligible = candidates.filter((candidate) => !this.#obstacle(candidate));
     const healthy = eligible.filter(({ member }) => (member.failures.get(job) ?? 0) < FAILURES_MAX);
     const name = owner(job, (healthy.length > 0 ? healthy : eligible).map(({ member }) => member.name));
@@ -209,8 +220,9 @@ class Member {
   async open(_method, path) {
     this.#checkRunning();
     const candidate = new Candidate(this, parse(path));
-    this.network.candidates.add(candidate);
-    this.network.assignJobs();
+    const { jobs } = this.network;
+    jobs.set(candidate.job, (jobs.get(candidate.job) ?? new Set()).add(candidate));
+    this.network.assign(candidate.job);
     return candidate;
   }
 
@@ -274,7 +286,7 @@ class Member {
     this.paused.add(job);
     await sleep(RESTART_DELAY_MS);
     this.paused.delete(job);
-    this.network.assignJobs();
+    this.network.assign(job);
   }
 
   /** @param {Json} query @param {Request} request @param {Buffer} body @param {number} timeoutMs @param {AbortSignal} [signal] */

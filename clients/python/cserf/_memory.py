@@ -57,7 +57,10 @@ class Candidate:
     def __init__(self, member: Member, job: str, parameters: Parameters) -> None:
         self.member, self.job, self.parameters = member, job, parameters
         self.role = "standby"  # then "starting" until the client has started the work, "running" and "stopping"
+        self.reason: str | None = None  # the last one for which it was told to stand by
         self.records: list[Record] = []
+        self.is_open = True
+        self.changed = threading.Condition(lock)
 
     def read_records(self, timeout: float) -> list[Record]:
         network = self.member.network
@@ -65,29 +68,33 @@ class Candidate:
             if self.role == "starting" and not self.records:
                 self.role = "running"
                 network.changed.notify_all()
-            network.changed.wait_for(self.has_input, min(timeout, RESTART_DELAY_S))
-            network.assign_jobs()  # The delay after a failure may have passed.
-            if self not in network.candidates:
+            self.changed.wait_for(self.has_input, min(timeout, RESTART_DELAY_S))
+            if self.reason == "failed":
+                network.assign(self.job)  # The delay after the failure may have passed.
+            if not self.is_open:
                 raise UnavailableError("the agent has closed the connection", "disconnected")
             records, self.records = self.records, []
             return records
 
     def has_input(self) -> bool:
-        return bool(self.records) or self not in self.member.network.candidates
+        return bool(self.records) or not self.is_open
 
     def close(self) -> None:
         network = self.member.network
         with lock:
-            network.candidates.pop(self, None)
-            network.assign_jobs()
-            network.changed.notify_all()
+            if self.is_open:
+                self.is_open = False
+                network.jobs[self.job].remove(self)
+                network.assign(self.job)
+                self.changed.notify_all()
+                network.changed.notify_all()
 
     interrupt = close
 
     def tell(self, role: str, record: Record) -> None:
         self.role = role
         self.records.append(record)
-        self.member.network.changed.notify_all()
+        self.changed.notify_all()
 
 
 class Network:
@@ -95,7 +102,7 @@ class Network:
 
     def __init__(self) -> None:
         self.members: dict[str, Member] = {}
-        self.candidates: dict[Candidate, str | None] = {}  # with the last reason for which each was told to stand by
+        self.jobs: dict[str, list[Candidate]] = {}
         self.queries: dict[str, list[Record | None]] = {}  # by ID: the responses of a member's watchers, or None for none
         self.clock = 0
         self.changed = threading.Condition(lock)
@@ -109,10 +116,13 @@ class Network:
         self.changed.notify_all()
 
     def assign_jobs(self) -> None:
-        for job in {candidate.job for candidate in self.candidates}:
-            self._assign(job, [candidate for candidate in self.candidates if candidate.job == job])
+        for job in list(self.jobs):
+            self.assign(job)
 
-    def _assign(self, job: str, candidates: list[Candidate]) -> None:
+    def assign(self, job: str) -> None:
+        if not (candidates := self.jobs.get(job)):
+            self.jobs.pop(job, None)
+            return
         eligible = [candidate for candidate in candidates if not self._obstacle(candidate)]
         healthy = [each for each in eligible if len(each.member.failures.get(job, ())) < FAILURES_MAX] or eligible
         chosen = owner(job, {candidate.member.name for candidate in healthy})
@@ -129,8 +139,8 @@ class Network:
         for candidate in candidates:
             other = "failed" if not runner else "other-client" if runner.member is candidate.member else "other-member"
             reason = self._obstacle(candidate) or other
-            if candidate.role == "standby" and reason != self.candidates[candidate]:
-                self.candidates[candidate] = reason
+            if candidate.role == "standby" and reason != candidate.reason:
+                candidate.reason = reason
                 candidate.tell("standby", {"event": "standby", "reason": reason, "message": reason})
 
     def _obstacle(self, candidate: Candidate) -> str | None:
@@ -182,8 +192,8 @@ class Member:
         with lock:
             self._check_running()
             candidate = Candidate(self, *_parse(target)[1:])
-            self.network.candidates[candidate] = None
-            self.network.assign_jobs()
+            self.network.jobs.setdefault(candidate.job, []).append(candidate)
+            self.network.assign(candidate.job)
             return candidate
 
     def post(self, target: str, body: bytes, timeout: float = 0) -> list[Record]:

@@ -13,7 +13,7 @@ import asyncio
 from collections.abc import Mapping
 
 from ._cluster import Cluster
-from ._memory import Member, Network
+from ._memory import Candidate, Member, Network
 from ._threads import lock
 from ._watch import DISCONNECTED
 
@@ -40,7 +40,7 @@ class MemoryCluster:
     def runner(self, job: str, timeout: float = 10) -> str:
         """Waits until the job runs, and returns the name of its member. Raises TimeoutError after `timeout` seconds."""
         def find() -> list[str]:
-            return [each.member.name for each in self._network.candidates if each.job == job and each.role == "running"]
+            return [each.member.name for each in self._network.jobs.get(job, ()) if each.role == "running"]
 
         with lock:
             if not self._network.changed.wait_for(find, timeout):
@@ -51,7 +51,10 @@ class MemoryCluster:
         """Shuts a member's agent down. Its jobs move once their work has returned, and its processes then have no agent.
         Raises TimeoutError if that takes more than `timeout` seconds."""
         def working() -> list[str]:
-            return [each.job for each in network.candidates if each.member is member and each.role != "standby"]
+            return [each.job for each in own() if each.role != "standby"]
+
+        def own() -> list[Candidate]:
+            return [each for candidates in network.jobs.values() for each in candidates if each.member is member]
 
         network = self._network
         with lock:
@@ -62,7 +65,8 @@ class MemoryCluster:
             if not network.changed.wait_for(lambda: not working(), timeout):
                 raise TimeoutError(f"the job {working()[0]!r} on {name!r} has not stopped after {timeout:g} s")
             network.members.pop(name, None)
-            network.candidates = {each: reason for each, reason in network.candidates.items() if each.member is not member}
+            for candidate in own():
+                candidate.close()
             for watch in list(member.watches):
                 watch.deliver(DISCONNECTED)
             network.announce()
