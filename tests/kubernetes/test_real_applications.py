@@ -23,7 +23,6 @@ from real.namespace import POLICY, Namespace
 from real.reader import Reader
 from sidecar import (SELECTED, SIDECAR_COMPONENT, recipe_path, running_chart, shop_deployment, write_application,
                      write_kustomization)
-from sidecar_routes import WAITING_COMPONENT
 from task_ledger import TaskLedger, replica_of
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded, pytest.mark.heavy]
@@ -163,8 +162,7 @@ def webapp_from_the_example(directory, name, others=(), components=()):
     tutorial = parse((REPOSITORY / "examples/webapp/deployment.yaml").read_text("utf-8"))[0]
     item["spec"]["replicas"] = 2
     pod_of(item)["spec"]["containers"] = pod_of(tutorial)["spec"]["containers"]
-    return write_application(directory / name, name, [item, *others],
-                             components=[SIDECAR_COMPONENT, WAITING_COMPONENT, *components])
+    return write_application(directory / name, name, [item, *others], components=[SIDECAR_COMPONENT, *components])
 
 
 def ask_agent(namespace, pod, *paths):
@@ -206,11 +204,11 @@ def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, t
     for directory in (shop_directory, blog_directory):
         namespace.must("apply", "-k", directory)
 
-    def waiting():
-        states = [status["state"] for pod in namespace.pods("cserf/cluster").values()
+    def refusing():
+        agents = [status for pod in namespace.pods("cserf/cluster").values()
                   for status in pod["status"].get("initContainerStatuses", [])]
-        return [state.get("waiting", {}).get("reason") for state in states] == ["CreateContainerConfigError"] * 4, states
-    wait_until(waiting, "all pods are admitted, and wait for their keys", 120)
+        return ["terminated" in {**agent["state"], **agent["lastState"]} for agent in agents] == [True] * 4, agents
+    wait_until(refusing, "all pods are admitted, and their agents refuse to start without a key", 120)
     for name in ("shop", "blog"):
         namespace.create_sidecar_key(name)
     shop_pods, blog_pods = (wait_own_cluster(namespace, name) for name in ("shop", "blog"))
