@@ -78,7 +78,8 @@ def test_the_deploy_has_run_once_on_each_machine_from_inside_the_sandbox(site):
         assert web.must("sudo journalctl --output=cat --unit=serf-deploy@web").count("Running /srv/web/release v2") == 1
         assert web.must("grep NoNewPrivs /proc/$(systemctl show --value -p MainPID serf)/status") == "NoNewPrivs:\t1\n"
         assert web.run("sudo -u _cserf systemctl stop web").returncode != 0
-        assert "Permission denied" in web.run("serf setup request-deploy web v1").stderr
+        for user in "nobody", "www-data":
+            assert "Permission denied" in web.run(f"sudo -u {user} serf setup request-deploy web v1").stderr
 
 
 def test_a_reboot_fails_no_request_and_keeps_the_version(site):
