@@ -23,7 +23,8 @@ from http_api import Api
 from manual import code_block
 from node_packages import require_node_packages
 
-pytestmark = [pytest.mark.slow, pytest.mark.unsanitized, pytest.mark.unsharded]
+# Beside the tests that boot machines, a build gets so little of the CPU that it takes over a quarter of an hour.
+pytestmark = [pytest.mark.slow, pytest.mark.unsanitized, pytest.mark.unsharded, pytest.mark.alone]
 
 EXAMPLE = REPOSITORY / "examples/nextjs"
 NEXT = ("node", "node_modules/next/dist/bin/next")
