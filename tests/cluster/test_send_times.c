@@ -126,6 +126,27 @@ TEST(later_deploy_wins_after_a_site_has_restarted_whatever_the_clock_of_the_foun
     }
 }
 
+/* Returns the wall time that the first member has received with a deploy of the second. */
+static uint64_t received_wall_time(uint64_t seconds_behind)
+{
+    struct network *network = skewed_cluster(2, 0, 0);
+    struct serf *receiver = network->hosts[0].serf;
+    fall_behind(&network->hosts[1], seconds_behind);
+    deploy(network, &network->hosts[1], "v1");
+    const struct event_id id = {
+        event_window_newest(&receiver->window, event_topic(span_text("deploy"))),
+        event_mark(span_text("deploy"), span_text("v1"))};
+    uint64_t wall_time = event_window_find(&receiver->window, id)->wall_time;
+    network_free(network);
+    return wall_time;
+}
+
+TEST(deploy_carries_a_wall_time_only_if_that_differs_from_its_send_time)
+{
+    assert_int_equal(received_wall_time(0), 0);
+    assert_true(received_wall_time(1) > 0);
+}
+
 TEST(snapshot_remembers_the_wall_time_of_a_deploy)
 {
     for (int compacted = 0; compacted < 2; compacted++) {

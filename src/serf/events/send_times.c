@@ -90,10 +90,11 @@ static bool is_implausible(const struct window_entry *a, const struct window_ent
 /* The wall times say that `b` is later, and the ages, with this error, take their side. */
 static bool is_outvoted(const struct window_entry *a, const struct window_entry *b, int64_t error)
 {
-    if (a->wall_time == 0 || a->wall_time >= b->wall_time)
+    int64_t by_wall_time = (int64_t)(event_wall_time(b->send_time, b->wall_time) -
+                                     event_wall_time(a->send_time, a->wall_time));
+    if (by_wall_time <= 0)
         return false;
     int64_t by_send_time = (int64_t)(b->send_time - a->send_time);
-    int64_t by_wall_time = (int64_t)(b->wall_time - a->wall_time);
     int64_t by_age =
         b->sent_at / (int64_t)NANOSECONDS_PER_US - a->sent_at / (int64_t)NANOSECONDS_PER_US;
     return by_wall_time - by_send_time > disagreement_min_us && by_age + error > 0 &&
