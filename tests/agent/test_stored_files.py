@@ -38,6 +38,7 @@ def test_an_agent_has_its_keys_tags_maintenance_and_peers_back(cluster, tmp_path
     assert len(keys) == 2 and all(key in listed for key in keys)
 
 
+@pytest.mark.unsanitized  # it preloads a library
 @releases_with("snapshot.cron")
 def test_an_agent_shows_its_cron_jobs_as_it_did_before(cluster, tmp_path, release):
     def facts(jobs):
