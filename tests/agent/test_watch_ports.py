@@ -10,6 +10,7 @@ import socket
 import subprocess
 import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -254,17 +255,21 @@ def test_a_new_listener_does_not_rush_a_passing_check_to_its_threshold(machine):
 @pytest.mark.parametrize("closes_first", [True, False])
 def test_a_listener_that_closes_after_each_connection_stays_passing(machine, kind, closes_first):
     """A loop around `nc -l`, whose variants close the listener before or after the connection."""
-    listener = machine.listen()
-    machine.start(check=check(getattr(machine, kind), interval="3s", failure_threshold=1))
-    for _ in range(2):
+    def serve_once(listener):
         with listener:
             listener.settimeout(TIMEOUT_S)
             with listener.accept()[0]:
                 if closes_first:
                     listener.close()
-        machine.wait_polled()
-        listener = machine.listen()
-    with listener:
+
+    with ThreadPoolExecutor() as server:  # Like nc, it is waiting already when the first check connects.
+        served = server.submit(serve_once, machine.listen())
+        machine.start(check=check(getattr(machine, kind), interval="3s", failure_threshold=1))
+        served.result()
+    machine.wait_polled()
+    serve_once(machine.listen())
+    machine.wait_polled()
+    with machine.listen():
         assert machine.state() == "passing" and not machine.agent.log_lines(f"{FAILING}|web (started|stopped) listening")
 
 
