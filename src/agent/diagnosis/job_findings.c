@@ -61,7 +61,7 @@ static void append_members(struct buffer *text, const struct job_count *job, job
 {
     struct span names[NAMES_MAX];
     struct finding_members members = select_members(job, wanted, names);
-    if (members.count == 1)
+    if (members.count == 1 && members.name_count == 1)
         buffer_append_readable(text, names[0]);
     else
         buffer_printf(text, "%u members", members.count);
