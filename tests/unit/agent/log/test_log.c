@@ -366,19 +366,23 @@ TEST_F(a_terminal_that_nobody_reads_drops_lines_and_says_how_many, set_up, tear_
         agent_log_printf(log, LOG_LEVEL_INFO, "agent: line %d", i);
     enum { OVERLAP = 200 }; /* of two parts: the longest line */
     size_t size = 0;
-    bool told = false;
+    bool told = false, accepted = false;
     do { /* what is read makes room, but not immediately */
         ssize_t n = read(master, output + size, OUTPUT_MAX - size - 1);
         assert_true(n > 0);
         size += (size_t)n;
         output[size] = '\0';
         told |= strstr(output, " lines were dropped here: standard output was not") != NULL;
-        agent_log_printf(log, LOG_LEVEL_INFO, "agent: after");
+        if (!accepted) { /* unread lines would keep the writer thread alive beyond this test */
+            uint64_t dropped = agent_log_dropped(log);
+            agent_log_printf(log, LOG_LEVEL_INFO, "agent: after");
+            accepted = agent_log_dropped(log) == dropped;
+        }
         if (size > OUTPUT_MAX / 2 && !strstr(output, "agent: after")) {
             memmove(output, output + size - OVERLAP, OVERLAP);
             size = OVERLAP;
         }
-    } while (size == OVERLAP || !strstr(output, "agent: after"));
+    } while (!strstr(output, "agent: after"));
     assert_true(told);
     assert_false(fcntl(terminal, F_GETFL) & O_NONBLOCK); /* others write there, too */
     agent_log_free(log);
