@@ -26,6 +26,7 @@ SIMULATOR = ROOT / "build-release" / "sim-engine"
 LIMIT = 400  # bytes per second
 SIMULATED_SECONDS = 600
 UDP_HEADERS, TCP_HEADERS, SEGMENT = 28, 52, 1448  # bytes, with IPv4 and TCP timestamps
+ENCRYPTION, STREAM_ENCRYPTION = 29, 34  # bytes added to a datagram, and to the request and the reply of a connection
 CONNECTION_PACKETS = 9  # to open and close it, and for the last segment of the request and of the reply
 
 
@@ -66,13 +67,15 @@ def measure(bench: Any) -> tuple[list[float], str]:
 
 
 def simulate(members: int, tags: str | None) -> float:
-    """Returns the bytes per second of a member. The simulator counts payload, so the headers are estimated."""
+    """Returns the bytes per second of a member. The simulator counts plaintext, so encryption and the headers are estimated."""
     request = request_for("idle", f"members {members}\nat 0s start 1 join nobody\nat 1s start 2..{members} over 1m join once 1\n"
                           f"at 6m every {SIMULATED_SECONDS}s 2 times heal\nrun {361 + SIMULATED_SECONDS}s\n", 1)
     request["scenario"] |= {"swim": {"compress": True}, "tags": tags}
     with engine.Engine(program=SIMULATOR) as simulator:
         before, after = simulator.run(request)["marks"][-2:]
     datagrams, datagram_bytes, stream_bytes, streams = (end - start for start, end in zip(before[2:], after[2:]))
+    datagram_bytes += datagrams * ENCRYPTION
+    stream_bytes += streams * 2 * STREAM_ENCRYPTION
     segments = streams * CONNECTION_PACKETS + math.ceil(1.5 * stream_bytes / SEGMENT)  # every second one is acknowledged
     total: int = datagram_bytes + datagrams * UDP_HEADERS + stream_bytes + segments * TCP_HEADERS
     return total / members / SIMULATED_SECONDS

@@ -600,7 +600,7 @@ def crashing_rows(bench):
     ours, reference = [statistics.median(scale.crash_cutoff if value is None else value
                                          for value in column) for column in times]
     yield Row(f"killed agent until {scale.agents} nodes know, median of {scale.crashes}", ours,
-              reference, "s", ratio=1,
+              reference, "s", ratio=1 / 2,
               note=f"ours {spread(times[0], scale.crash_cutoff)}; "
                    f"reference {spread(times[1], scale.crash_cutoff)}{not_whole(bench, agreed)}")
 
