@@ -1,7 +1,7 @@
 # The container images, for Docker and Podman. docs/install.md says how to run them.
 #
-#     docker build --tag cserf:0.17.0 .
-#     docker build --tag cserf:0.17.0-minimal --target minimal .
+#     docker build --tag cserf:0.18.0 .
+#     docker build --tag cserf:0.18.0-minimal --target minimal .
 #
 # The build stage runs on the builder's own architecture and cross-compiles for --platform, so it
 # needs no emulator. Docker needs its buildx plugin for that, and Podman 4.3 must be told the builder's
@@ -38,7 +38,7 @@ ENV PATH=/app:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=
 USER 7946:7946
 EXPOSE 7946/tcp 7946/udp 7374/tcp
 ENTRYPOINT ["/app/boot"]
-ARG VERSION=0.17.0 REVISION=unknown
+ARG VERSION=0.18.0 REVISION=unknown
 LABEL org.opencontainers.image.title="cserf" \
       org.opencontainers.image.description="A Serf agent in C, without a shell" \
       org.opencontainers.image.licenses="MPL-2.0" \

@@ -13,7 +13,7 @@ services:
     build:
       context: .
       dockerfile: Dockerfile
-    image: cserf:0.17.0
+    image: cserf:0.18.0
     # An agent that is stopping gives its jobs a minute, and then leaves the cluster.
     stop_grace_period: 90s
     pull_policy: build
@@ -24,7 +24,7 @@ services:
     ports: ["127.0.0.1:${WEB_UI_PORT:-7374}:7374"]
 
   member:
-    image: cserf:0.17.0
+    image: cserf:0.18.0
     stop_grace_period: 90s
     pull_policy: never
     depends_on: [seed]

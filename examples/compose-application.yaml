@@ -7,7 +7,7 @@
 # each job, but together they are a single member.
 services:
   serf:
-    image: cserf:0.17.0
+    image: cserf:0.18.0
     # An agent that is stopping gives its jobs a minute, and then leaves the cluster.
     stop_grace_period: 90s
     environment:

@@ -5,7 +5,7 @@
 # http://localhost:8080/ is proxied to the web UI of one of the members, which stands in for your web server.
 services:
   serf:
-    image: cserf:0.17.0
+    image: cserf:0.18.0
     # An agent that is stopping gives its jobs a minute, and then leaves the cluster.
     stop_grace_period: 90s
     environment:
@@ -30,7 +30,7 @@ services:
 
   # The local agent for `serf render`. It declares no service, so it is not a backend.
   agent:
-    image: cserf:0.17.0
+    image: cserf:0.18.0
     stop_grace_period: 90s
     environment:
       SERF_AGENT_RETRY_JOIN: serf
@@ -40,7 +40,7 @@ services:
   # HAProxy ignores SIGUSR2 while it is starting or reloading. So the command waits until HAProxy catches that signal, and
   # then repeats it until there is a new worker.
   render:
-    image: cserf:0.17.0
+    image: cserf:0.18.0
     user: root
     command:
       - serf

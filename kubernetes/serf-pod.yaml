@@ -10,7 +10,7 @@ spec:
   terminationGracePeriodSeconds: 90
   containers:
     - name: serf
-      image: cserf:0.17.0
+      image: cserf:0.18.0
       imagePullPolicy: IfNotPresent
       ports:
         - name: serf-tcp

@@ -27,7 +27,7 @@ spec:
           matchLabelKeys: [pod-template-hash]
       containers:
         - name: web
-          image: cserf:0.17.0 # only for its busybox
+          image: cserf:0.18.0 # only for its busybox
           command:
             - /bin/sh
             - -c

@@ -14,7 +14,7 @@ spec:
           restartPolicy: Never
           containers:
             - name: refresh
-              image: cserf:0.17.0
+              image: cserf:0.18.0
               command:
                 - /bin/sh
                 - -c

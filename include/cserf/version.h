@@ -11,9 +11,9 @@
 #define CSERF_VERSION_H
 
 #define CSERF_VERSION_MAJOR 0
-#define CSERF_VERSION_MINOR 17
+#define CSERF_VERSION_MINOR 18
 #define CSERF_VERSION_PATCH 0
-#define CSERF_VERSION_TEXT  "0.17.0"
+#define CSERF_VERSION_TEXT  "0.18.0"
 
 /* 1.2.3 is 1002003, so later versions have higher numbers. */
 #define CSERF_VERSION_NUMBER                                                                       \

@@ -42,4 +42,4 @@ configMapGenerator:
       - SERF_AGENT_TOMBSTONE_TIMEOUT=1h
 images:
   - name: cserf
-    newTag: 0.17.0
+    newTag: 0.18.0

@@ -58,11 +58,11 @@ def test_constraints_replace_the_one_over_nodes_and_count_members(tmp_path):
 
 @pytest.mark.parametrize("values, image", [
     ({"image": {"digest": DIGEST, "tag": "1"}}, f"cserf@{DIGEST}"),
-    ({"image": {"registry": "a.example:5000"}}, "a.example:5000/cserf:0.17.0"),
-    ({"global": {"imageRegistry": "b.example/"}, "image": {"registry": "a.example"}}, "b.example/cserf:0.17.0"),
+    ({"image": {"registry": "a.example:5000"}}, "a.example:5000/cserf:0.18.0"),
+    ({"global": {"imageRegistry": "b.example/"}, "image": {"registry": "a.example"}}, "b.example/cserf:0.18.0"),
     ({"global": {"imageRegistry": "b.example"}, "image": {"repository": "a.example/team/cserf"}},
-     "b.example/team/cserf:0.17.0"),
-    ({"global": {"imageRegistry": "b.example"}, "image": {"repository": "team/cserf"}}, "b.example/team/cserf:0.17.0"),
+     "b.example/team/cserf:0.18.0"),
+    ({"global": {"imageRegistry": "b.example"}, "image": {"repository": "team/cserf"}}, "b.example/team/cserf:0.18.0"),
 ])
 def test_images_come_from_a_registry_and_by_digest(tmp_path, values, image):
     assert {container["image"] for _, container in containers_of(rendered(tmp_path, values, *ROTATION))} == {image}

@@ -56,8 +56,8 @@ def test_a_field_of_the_wrong_type_is_refused():
 
 
 def test_a_field_that_is_missing_is_refused():
-    text = seed("serf-pod.yaml").replace("    - name: serf\n      image: cserf:0.17.0\n",
-                                         "    - image: cserf:0.17.0\n")
+    text = seed("serf-pod.yaml").replace("    - name: serf\n      image: cserf:0.18.0\n",
+                                         "    - image: cserf:0.18.0\n")
     assert any("required" in problem for problem in problems(parse(text)))
 
 

@@ -27,7 +27,7 @@ from ._messages import Event, Query, Response
 from ._peers import Peer, Peers, owner
 from ._threads import Stopping
 
-__version__ = "0.17.0"
+__version__ = "0.18.0"
 
 __all__ = [
     "BusyError", "Cache", "Cluster", "CserfError", "Event", "Job", "Peer", "Peers", "Query",

@@ -2,4 +2,4 @@ apiVersion: v2
 name: shop
 version: "1.0.0"
 dependencies:
-  - {name: cserf-sidecar, version: 0.17.0, repository: "file://../../../kubernetes/helm/cserf-sidecar"}
+  - {name: cserf-sidecar, version: 0.18.0, repository: "file://../../../kubernetes/helm/cserf-sidecar"}

@@ -11,4 +11,4 @@ resources:
   - networkpolicy.yaml
 images:
   - name: cserf
-    newTag: 0.17.0
+    newTag: 0.18.0

@@ -18,7 +18,7 @@ spec:
           serviceAccountName: sidecar-key-rotation
           initContainers:
             - name: serf
-              image: cserf:0.17.0
+              image: cserf:0.18.0
               imagePullPolicy: IfNotPresent
               restartPolicy: Always
               envFrom:
@@ -62,7 +62,7 @@ spec:
                 limits: {cpu: 250m, memory: 64Mi}
           containers:
             - name: rotate
-              image: cserf:0.17.0
+              image: cserf:0.18.0
               imagePullPolicy: IfNotPresent
               env:
                 - {name: SETTLE, value: 2m}

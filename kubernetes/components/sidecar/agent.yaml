@@ -8,7 +8,7 @@ metadata:
 spec:
   initContainers:
     - name: serf
-      image: cserf:0.17.0
+      image: cserf:0.18.0
       imagePullPolicy: IfNotPresent
       restartPolicy: Always
       # Later sources override earlier ones. You create the Secret with the key, and the other two if you need them.

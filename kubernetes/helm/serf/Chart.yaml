@@ -2,6 +2,6 @@ apiVersion: v2
 name: serf
 description: A Serf cluster as a Deployment, StatefulSet or DaemonSet
 type: application
-version: 0.17.0
-appVersion: 0.17.0
+version: 0.18.0
+appVersion: 0.18.0
 kubeVersion: ">=1.27.0-0"

@@ -52,4 +52,4 @@ patches:
         value: 7374
 images:
   - name: cserf
-    newTag: 0.17.0
+    newTag: 0.18.0
