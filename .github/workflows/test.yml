@@ -24,7 +24,7 @@ jobs:
     runs-on: ubuntu-26.04 # the first with Clang 22
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
