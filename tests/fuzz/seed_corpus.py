@@ -31,8 +31,6 @@ EXTENDED_STATE = bytes([p.SERF_PUSH_PULL]) + p.pack({
     "Failed": [{"Addr": p.address("10.0.0.5"), "Age": 9, "Meta": b"", "Name": "down", "Port": 7946, "Replaced": True,
                 "Vsn": bytes(6)}]})
 PARTIAL_STATE = p.message(p.PUSH_PULL, {"Nodes": 0, "Partial": True, "UserStateLen": len(EXTENDED_STATE)}) + EXTENDED_STATE
-SHORT_STATE = (p.message(p.PUSH_PULL, {"Join": True, "Nodes": 1, "Short": True, "UserStateLen": 0}) +
-               p.pack(p.node_state("friend", "10.0.0.3")))
 BRIEF_STATE = p.message(p.PUSH_PULL, {"Member": "friend", "Nodes": 0, "Padding": bytes(9), "Partial": True, "Sum": 2**63,
                                       "UserStateLen": len(EXTENDED_STATE)}) + EXTENDED_STATE
 ACCEPTS_LARGE_TAGS = bytes([1, 101, 2, 2, 5, 5])
@@ -224,9 +222,9 @@ def conflict_query(name, time):
                                         "Payload": name, "Port": 7946, "SourceNode": name, "Timeout": 5 * 10**9}))
 
 
-def large_member(meta):
+def large_member():
     """Its tags are fetched, and then asked for by a peer and by a HashiCorp agent that joins."""
-    reply = p.push_pull([p.node_state("large", "10.0.0.6", meta=meta, versions=ACCEPTS_LARGE_TAGS)])
+    reply = p.push_pull([p.node_state("large", "10.0.0.6", meta=LARGE_TAGS, versions=ACCEPTS_LARGE_TAGS)])
     request = p.message(p.PUSH_PULL, {"Member": "large", "Nodes": 0, "Partial": True, "UserStateLen": 0})
     pieces = (step(STREAM_DATA, reply[start:start + 200]) for start in range(0, len(reply), 200))
     return core(packet(DATAGRAMS["alive-summary"]), step(OPENED), *pieces, step(ACCEPT), step(STREAM_DATA, request),
@@ -249,9 +247,7 @@ CORE = {
     "extended-state": core(step(ACCEPT), step(STREAM_DATA, p.push_pull([p.node_state("friend", "10.0.0.3")], EXTENDED_STATE))),
     "partial-state": core(packet(DATAGRAMS["event"]), step(ACCEPT), step(STREAM_DATA, PARTIAL_STATE)),
     "brief-state": core(step(ACCEPT), step(STREAM_DATA, STATE), step(ACCEPT), step(STREAM_DATA, BRIEF_STATE)),
-    "short-state": core(step(ACCEPT), step(STREAM_DATA, SHORT_STATE), WAIT, step(OPENED), WAIT),
-    "large-tags": large_member(LARGE_TAGS),
-    "large-tags-short-form": large_member(LARGE_TAGS + p.EMPTY_TAGS),
+    "large-tags": large_member(),
     "key-requests": core(PEERS, KEY_REQUESTS, step(ANSWER, b"", 0, 0, options=64), keyring=True),
     "policy": core(step(MEMBERSHIP, b"serf", options=96), MOMENT, step(RESOLVED, 0, options=64),
                    step(OPENED), step(STREAM_DATA, STATE), WAIT, WAIT),

@@ -1,8 +1,7 @@
 /* `serf setup access`: admits a user as an application, or takes that back.
  *
  * It only writes an entry of rpc_users. The agent opens its socket to that user, and limits the user's
- * rights (rpc_access.h). Release 0.16.0 takes the entry for an unknown name, so a rollback starts, and
- * admits no application. */
+ * rights (rpc_access.h). */
 #include "installed_agent.h"
 #include "setup_paths.h"
 #include "words.h"

@@ -16,8 +16,8 @@
  * A holder that is suspended makes an event look too young, so a wrong clock can still win then.
  *
  * An event has neither time if it was sent, or passed on in a state, by a HashiCorp Serf agent.
- * Lamport times then decide, as they do on those agents. cserf 0.16.0 knows no wall times, so the
- * send times of its events stand in for them. */
+ * Lamport times then decide, as they do on those agents. A wall time that is close to the send time
+ * is not transmitted, and the send time stands in for it (event_wall_time). */
 #ifndef SERF_SEND_TIMES_H
 #define SERF_SEND_TIMES_H
 

@@ -46,12 +46,8 @@ TEST(a_command_reads_the_same_verdict_from_the_stats)
     for_all_standings(check_stats);
 }
 
-TEST(an_agent_of_the_last_release_is_apart_if_it_halts_jobs_although_its_list_is_usable)
+TEST(an_agent_that_halts_its_jobs_to_shut_down_is_not_apart)
 {
-    assert_int_equal(standing_from_stats(MEMBER_LIST_USABLE, span_text("cut-off")).kind,
-                     STANDING_APART);
-    assert_int_equal(standing_from_stats(MEMBER_LIST_USABLE, span_text("wrong-key")).kind,
-                     STANDING_APART);
     assert_int_equal(standing_from_stats(MEMBER_LIST_USABLE, span_text(JOBS_HALTED_SHUTDOWN)).kind,
                      STANDING_CONNECTED);
 }
