@@ -14,6 +14,7 @@ pytestmark = [pytest.mark.artifact("packages"), pytest.mark.slow]
 STORED = REPOSITORY / "tests/stored"
 APPLICATION = "[Service]\nExecStart=busybox httpd -f -p 8000 -h /srv/web\n[Install]\nWantedBy=multi-user.target\n"
 RELEASE_SCRIPT = '#!/bin/sh\necho "$1" >/srv/web/index.html\n'
+ACCESS = "/etc/serf/access-www-data.json"  # from `serf setup access www-data`
 KEY_END = len("serf-token-1-") + 2 + 64  # A token starts with the size of the key and the key, in hexadecimal.
 
 
@@ -24,6 +25,12 @@ def restore(machine, files):
         else:
             user, group = file["owner"].split(":")
             machine.must(f"sudo install -D -o {user} -g {group} -m {file['mode']} /dev/stdin {path}", file["text"])
+
+
+def check_access(machine, is_admitted):
+    """An admitted application sends events, and still gets no key."""
+    assert (machine.run("sudo -u www-data serf event hello").returncode == 0) == is_admitted
+    assert machine.run("sudo -u www-data serf keys -list").returncode == 1
 
 
 @pytest.mark.parametrize("release", sorted(path.parent.name for path in STORED.glob("*/setup.json")))
@@ -44,6 +51,7 @@ def test_a_site_serves_and_deploys_with_its_stored_files(tmp_path_factory, priva
         wait_status(machine, 0)
         assert "version v1 on 1 instance" in machine.must("sudo serf status")
         assert token_in(machine.must("sudo serf setup token"))[:KEY_END] == stored["token"][:KEY_END]
+        check_access(machine, is_admitted=ACCESS in stored["files"])
         machine.must("sudo serf deploy -min-healthy=0 -settle=1s web v2")
         machine.wait("test $(curl -f http://10.0.0.1/) = v2")
 

@@ -309,6 +309,40 @@ static const char stamped_58ec163[] =
     "# event-done: 1 3549553257 6341337109901181075\n"
     "event-clock: 1\n";
 
+static const char text_03caba6[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# seed: peer-one 127.66.31.2:7946 127.66.31.2:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3864457465113182665 2091599508 1799528237 1799528237 1\n"
+    "query-clock: 1\n"
+    "clock: 1\n"
+    "# event-due: 1 723303433\n"
+    "# event-sent: 1 723303433 464768758\n"
+    "# event-ran: 1 723303433 2620638790\n"
+    "# event-done: 1 723303433\n"
+    "event-clock: 1\n"
+    "# event-due: 2 1810287043\n"
+    "# event-sent: 2 1810287043 4135822920\n"
+    "# event-ran: 2 1810287043 2620638790\n"
+    "# event-ran: 2 1810287043 4261170317\n"
+    "# event-ran: 2 1810287043 700402498\n";
+
+/* The same release after a coalescible event, sent while the cluster's clock was an hour ahead. */
+static const char wall_time_03caba6[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3864469467635339799 2091599508 1799533827 1799533827 1\n"
+    "# seed: peer-one 127.66.31.2:7946 127.66.31.2:7946\n"
+    "clock: 1\n"
+    "# event-due: 1 3549553257\n"
+    "# event-sent: 1 3549553257 2939771296 1799533829 1799537429153219\n"
+    "# event-wall: 1 3549553257 1799533829154000\n"
+    "# event-ran: 1 3549553257 2620638790\n"
+    "# event-done: 1 3549553257 6341337109901181075\n"
+    "event-clock: 1\n";
+
 static const struct released_snapshot releases[] = {
     {text_d6be942, 3, 1, 1, 1, 0},
     {text_a73f681, 3, 1, 2, 1, 0},
@@ -327,6 +361,8 @@ static const struct released_snapshot releases[] = {
     {text_c56f87c, 2, 0, 1, 1, UINT64_C(3863488978239361093)},
     {text_58ec163, 2, 0, 1, 1, UINT64_C(3864276059286620147)},
     {stamped_58ec163, 2, 0, 1, 0, UINT64_C(3864306106531366285)},
+    {text_03caba6, 2, 0, 1, 1, UINT64_C(3864457465113182665)},
+    {wall_time_03caba6, 2, 0, 1, 0, UINT64_C(3864469467635339799)},
 };
 
 static void assert_holds(struct network *network, const struct buffer *file,
@@ -366,6 +402,25 @@ TEST(snapshot_of_each_release_opens_whole_and_survives_a_compaction)
         assert_holds(network, &compacted, &releases[i]);
         network_free(network);
     }
+}
+
+/* A reader that took the line for a comment would report no bad line. */
+TEST(wall_time_in_a_released_snapshot_survives_a_compaction)
+{
+    struct serf_config config = network_config();
+    config.record = true;
+    struct network *network = network_new(1);
+    network->clock_ahead = 1799533900;
+    struct host *host = network_start(network, 0, "keeper", &config);
+    network_kill(network, host);
+    buffer_reset(&host->snapshot);
+    buffer_append_text(&host->snapshot, wall_time_03caba6);
+    network_start(network, 0, "keeper", &config);
+    BUFFER(compacted, 4096);
+    assert_true(serf_write_snapshot(host->serf, &compacted));
+    assert_non_null(strstr(buffer_text(&compacted),
+                           " 1799537429153219\n# event-wall: 1 3549553257 1799533829154000\n"));
+    network_free(network);
 }
 
 static void deploy(struct network *network, struct host *host, const char *version)
