@@ -133,9 +133,8 @@ def test_a_file_that_cannot_be_saved_and_a_pause_are_found(cluster, tmp_path):
     wait_for(agent, "paused")
 
 
+@pytest.mark.unsanitized  # it preloads a library
 def test_a_clock_that_is_a_day_ahead_is_found(cluster, tmp_path):
-    if OURS.is_sanitized:
-        pytest.skip("a sanitized program must load its sanitizer first")
     clock = MovedClock(tmp_path)
     clock.set(86400)
     first = grow(cluster, "one")

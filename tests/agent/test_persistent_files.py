@@ -60,8 +60,6 @@ def start_two(cluster, disk, **variables):
 
 @pytest.fixture
 def two_on_a_disk_that_can_be_held(cluster, disk, tmp_path):
-    if OURS.is_sanitized:
-        pytest.skip("a sanitized program must load its sanitizer first")
     library = tmp_path / "held_disk.so"
     subprocess.run(["gcc", "-shared", "-fPIC", "-o", library,
                     Path(__file__).with_name("held_disk.c")], check=True)

@@ -16,8 +16,6 @@ HOUR = 3600
 
 @pytest.mark.parametrize("kind", ["ours", "mixed"], indirect=True)
 def test_stepping_the_clock_causes_no_failure(cluster, kind, tmp_path):
-    if OURS.is_sanitized:
-        pytest.skip("a sanitized program must load its sanitizer first")
     clock = MovedClock(tmp_path)
     others = OURS if kind == "ours" else SERF
     steady = cluster.agent(OURS, "steady")

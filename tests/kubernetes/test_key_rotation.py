@@ -226,8 +226,6 @@ def test_a_rotation_killed_after_any_step_resumes_there(pods):
 
 
 def test_a_clock_that_is_set_back_delays_no_rotation(pods, tmp_path):
-    if OURS.is_sanitized:
-        pytest.skip("a sanitized program must load its sanitizer first")
     clock = MovedClock(tmp_path)
     clock.set(24 * 3600)
     process = pods.command("-settle=3s", **clock.variables)

@@ -1,6 +1,7 @@
 """Tests of tools/run-tests, on a small source tree that takes no time to build."""
 
 import functools
+import json
 import os
 import re
 import shutil
@@ -314,6 +315,26 @@ def test_a_single_test_can_stay_out_of_the_sanitizers(whole_tree):
     assert "test_mixed.py: 2 passed" in output and "test_mixed.py in build-asan: 1 passed" in output
 
 
+def test_everything_runs_a_test_without_sanitizers_only_if_they_would_leave_something_out(whole_tree):
+    runner = whole_tree / "tools/run-tests"
+    runner.write_text(runner.read_text().replace('"all": everything', '"all": lambda: [[BUILD], *everything()[2:4]]'))
+    test = (whole_tree / "tests/agent/test_feature.py").read_text()
+    marked = test.replace("__name__", "'marked'").replace("def test_a", "import pytest\n@pytest.mark.unsanitized\ndef test_b")
+    for name, text in (("mixed", test + marked), ("plain", f"import pytest\npytestmark = pytest.mark.unsanitized\n{test}"),
+                       ("memory", f"{test}is_sanitized = None\n")):
+        (whole_tree / f"tests/agent/test_{name}.py").write_text(text)
+    done = run(whole_tree, "all")
+    assert sorted((whole_tree / "ran").read_text().splitlines()) == [
+        "marked build", "test_chart build", "test_feature build-asan", "test_memory build", "test_memory build-asan",
+        "test_mixed build-asan", "test_plain build", "test_rule build"], done.stdout + done.stderr
+
+
+def test_only_test_files_name_the_marker_unsanitized():
+    """The runner looks for it there. A test that got it from another module would not run in `make test-all`."""
+    assert [path.name for path in TOOLS.parent.glob("tests/**/*.py")
+            if not path.name.startswith("test_") and "mark.unsanitized" in path.read_text("utf-8")] == []
+
+
 def test_a_machine_without_unshare_runs_the_tests_in_its_own_network(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
     assert suites.own_network.__wrapped__() == ([], "unshare is not installed")
@@ -561,6 +582,17 @@ def test_slow_tests_are_sharded_and_recorded_apart_from_the_others(tree, monkeyp
         "test_a.py": "1", "test_a.py 1/2 (slow tests)": "2", "test_a.py 2/2 (slow tests)": "2"}
     assert run(tree, "--record-saved").returncode == 0
     assert ": 150.5" not in durations.read_text()
+
+
+def test_the_cpu_time_of_all_shards_is_recorded_beside_their_elapsed_time(tree):
+    write(tree, "test_a.py", "import pytest, time\n\n@pytest.mark.parametrize('n', range(2))\ndef test_a(n):\n"
+                             "    while time.process_time() < 2:\n        pass\n    time.sleep(2)\n")
+    durations = tree / "tests/durations.json"
+    durations.write_text('{"tests/tools/test_a.py": {"elapsed": 150, "cpu": 1}, "other": 7}')
+    assert counts_by_job(run(tree, "--record", "suites")) == {"test_a.py 1/2": "1", "test_a.py 2/2": "1"}
+    recorded = json.loads(durations.read_text())
+    both = recorded["tests/tools/test_a.py"]
+    assert 4 <= both["cpu"] < both["elapsed"] and recorded["other"] == 7
 
 
 def test_a_slow_test_runs_even_if_its_file_does_not_show_the_marker(tree):

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from testrunner import source
-from testrunner.schedule import Job
+from testrunner.schedule import Duration, Job
 from testrunner.tally import ROOT, Tally
 
 DIRECTORY = Path(ROOT, "build", "test-runs")
@@ -51,6 +51,7 @@ class Result:
     # Whether each test has passed. None stands for a failure that belongs to no test, and so puts all of them in doubt.
     tests: dict[str, bool] | None
     seconds: float | None  # None unless it says how long the whole job takes
+    cpu_s: float
 
 
 def last_command() -> Command | None:
@@ -99,7 +100,8 @@ class Journal:
                         source="" if self.source_has_changed else self.source, commit=self.commit, job=job.name,
                         whole=job.whole, parts=job.parts, suite=job.suite or job.name, earlier=list(job.earlier),
                         fingerprint="" if self.source_has_changed and not job.suite else job.fingerprint(),
-                        complete=complete, tests=tests, seconds=seconds if is_typical else None)
+                        complete=complete, tests=tests, seconds=seconds if is_typical else None,
+                        cpu_s=sum(tally.cpu_s.values()))
         self._append(json.dumps(dataclasses.asdict(result)))
 
     def save_success(self) -> None:
@@ -110,14 +112,15 @@ def settings() -> dict[str, str]:
     return {name: os.environ[name] for name in SETTINGS if os.environ.get(name)}
 
 
-def durations(attempt: float | None = None) -> dict[str, float]:
+def durations(attempt: float | None = None) -> dict[str, Duration]:
     """Returns {Job.whole: its latest duration}, for the jobs that one attempt has run from start to end."""
-    shards: dict[tuple[float, str], dict[str, float]] = {}
-    found: dict[str, float] = {}
+    shards: dict[tuple[float, str], dict[str, tuple[float, float]]] = {}
+    found: dict[str, Duration] = {}
     for result in results():
         if result.seconds is not None and attempt in (None, result.attempt):
-            seconds = shards.setdefault((result.attempt, result.whole), {})
-            seconds[result.job] = result.seconds
-            if len(seconds) == result.parts:
-                found[result.whole] = round(sum(seconds.values()))
+            times = shards.setdefault((result.attempt, result.whole), {})
+            times[result.job] = (result.seconds, result.cpu_s)
+            if len(times) == result.parts:
+                elapsed, cpu = (round(sum(column)) for column in zip(*times.values()))
+                found[result.whole] = Duration(elapsed=elapsed, cpu=cpu)
     return found

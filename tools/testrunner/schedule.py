@@ -12,13 +12,14 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
+from typing import TypedDict
 
 from testrunner import reasons, source, stalls
 from testrunner.tally import CPUS, ROOT, Tally, log, usage
 
-DURATIONS = os.path.join(ROOT, source.DURATIONS)  # {Job.whole: seconds}
+DURATIONS = os.path.join(ROOT, source.DURATIONS)  # {Job.whole: a Duration, or only the elapsed seconds}
 DEFAULT_S = 20.0  # for a job without a recorded duration
 # The estimate starts as if the machine had matched the recorded durations for this long, because the first few jobs
 # say little about its speed.
@@ -54,7 +55,13 @@ class Job:
         return re.sub(r" \d+/\d+", "", self.name) if self.parts > 1 else self.name
 
 
-def known_durations() -> dict[str, float]:
+class Duration(TypedDict):
+    """The seconds that a job has taken, summed over its shards."""
+    elapsed: float
+    cpu: float
+
+
+def _recorded() -> dict[str, Duration | float]:
     try:
         with open(DURATIONS, encoding="utf-8") as file:
             return dict(json.load(file))
@@ -62,12 +69,16 @@ def known_durations() -> dict[str, float]:
         return {}
 
 
-def record(durations: dict[str, float]) -> None:
-    """Saves durations, which decide the order and the sharding of later runs."""
-    merged = known_durations() | durations
+def known_durations() -> dict[str, float]:
+    """Returns the elapsed seconds, which decide the order and the sharding, because most jobs wait for timers."""
+    return {name: entry["elapsed"] if isinstance(entry, dict) else entry for name, entry in _recorded().items()}
+
+
+def record(durations: Mapping[str, Duration]) -> None:
+    """Adds or replaces these durations. Each job has one line, so that changes of the file merge."""
+    lines = [f" {json.dumps(name)}: {json.dumps(entry)}" for name, entry in sorted({**_recorded(), **durations}.items())]
     with open(DURATIONS, "w", encoding="utf-8") as file:
-        json.dump(dict(sorted(merged.items())), file, indent=1)
-        file.write("\n")
+        file.write("{\n" + ",\n".join(lines) + "\n}\n")
 
 
 def failure_of_runner(name: str, error: Exception) -> Tally:
