@@ -1,6 +1,4 @@
-"""An outdated instance is out of discovery, but it still works: it may be a voter, and it can be restarted.
-
-The last tests upgrade from the last release, which kept such an instance in discovery by default."""
+"""An outdated instance is out of discovery, but it still works: it may be a voter, and it can be restarted."""
 
 
 import pytest

@@ -1,5 +1,6 @@
 """An encrypted cluster with full machines and a HashiCorp Serf agent goes from the last release to this one and back."""
 
+import json
 import sys
 
 import pytest
@@ -10,7 +11,6 @@ from previous import previous_release
 
 pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]  # The last release has to be built.
 
-# Four sites fit into 512 bytes without their versions, which cserf 0.16.0 leaves out for the sake of the Serf agent.
 SITES = {"web-1": 20, "web-2": 20, "web-3": 4}
 WORKERS = ("web-1", "web-2")
 SHARDS = [f"orders-{number}" for number in range(32)]
@@ -42,8 +42,9 @@ class Fleet:
         self.configs = {name: deployed_sites(cluster.directory / name, count) for name, count in SITES.items()}
 
     def start(self, name, program):
-        config = {"encrypt_key": self.key, "retry_join": list(self.hosts.values()),
-                  "event_handlers": [f"user=cat >>{self.cluster.directory}/{name}.events"], **self.configs.get(name, {})}
+        handlers = [f"user=cat >>{self.cluster.directory}/{name}.events", "query:who=echo $SERF_SELF_NAME"]
+        config = {"encrypt_key": self.key, "retry_join": list(self.hosts.values()), "event_handlers": handlers,
+                  **self.configs.get(name, {})}
         self.agents[name] = self.cluster.agent(program, name, host=self.hosts.get(name), config=config, log_level="info")
 
     def start_worker(self, name):
@@ -69,9 +70,8 @@ class Fleet:
     def expected_tags(self, name):
         keys = {f"job:{shard}" for shard in SHARDS} if name in WORKERS else set()
         tags = {f"svc:{service}": f"{port}:passing" for service, port in services_of(SITES[name]).items()}
-        if name in WORKERS or self.agents[name].program is OURS:
-            for site in site_names(SITES[name]):
-                tags |= {f"serf:version:{site}": commit_of(site), f"serf:stamp:{site}": f"{STAMP}:complete"}
+        for site in site_names(SITES[name]):
+            tags |= {f"serf:version:{site}": commit_of(site), f"serf:stamp:{site}": f"{STAMP}:complete"}
         return keys, tags
 
     def missing_tags(self):
@@ -95,6 +95,9 @@ class Fleet:
             ran = {name: self.words(f"{name}.events") for name in self.agents}
             return all(events == self.events for events in ran.values()), ran
         wait_until(have_run, "every member has run each event once")
+        answers = json.loads(self.agents[sender].cli("query", "-format=json", "who"))["Responses"]
+        assert {name: answer.strip() for name, answer in answers.items()} == {name: name for name in self.agents}
+        assert f"{self.key}  [4/4]" in self.agents[sender].cli("keys", "-list")
 
 
 def test_twenty_sites_and_32_shards_survive_a_rolling_upgrade_and_a_rollback(mixed_cluster):
@@ -112,4 +115,5 @@ def test_twenty_sites_and_32_shards_survive_a_rolling_upgrade_and_a_rollback(mix
             fleet.wait_runners(set(WORKERS) - {name})
             fleet.start(name, program)
             fleet.check(name)
+        fleet.check("hashicorp")
     assert not mixed_cluster.failures_logged()

@@ -167,7 +167,7 @@ class Scenario:
         return json.dumps({**values, "kind": kind, "encryption": {**encryption, "keyringSecret": secret or ""}})
 
     def create_key(self):
-        """As the last release's manual says. Returns the name of the Secret."""
+        """Creates a Secret of the user's own, and returns its name."""
         if self.is_sidecar:
             self.namespace.must("create", "secret", "generic", "shop-serf-sidecar-secrets",
                                 f"--from-literal={VARIABLE}={new_key()}")
@@ -200,9 +200,8 @@ class Scenario:
             done = self.namespace.cluster.run("sh", "-c", f"{command} --namespace={self.namespace.name}")
             assert done.returncode == 0, done.stderr
         old, new = self.charts()
-        if self.key == "new":  # The last release's charts render only with a named Secret.
-            named = self.values("serf-serf-sidecar-key" if self.is_sidecar else "serf-keyring")
-            return install, partial(apply, old, named), partial(apply, new, self.values(rotates=True))
+        if self.key == "new":
+            return install, partial(apply, old, self.values()), partial(apply, new, self.values(rotates=True))
         secret = self.create_key()
         to_old = partial(apply, old, self.values(secret))
         return to_old, partial(apply, new, self.values(secret, rotates=True)), to_old

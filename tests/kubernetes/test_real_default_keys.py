@@ -269,14 +269,17 @@ def test_a_sidecar_keeps_the_key_from_the_command_in_its_log(site, released, tmp
     site.must("apply", "-k", application(tmp_path, REPOSITORY if is_new else released))
     site.create_key_as_told("shop")
     site.roll("shop", encrypted=True)
-    if is_new:  # The changelog's step for going back.
-        site.must("create", "secret", "generic", "shop-serf-sidecar-secrets",
-                  f"--from-literal={VARIABLE}={site.secrets()['shop-serf-sidecar-key'][VARIABLE]}")
-    else:  # as if a Helm release had left it behind
-        site.create_sidecar_key("shop")
     for source in (REPOSITORY, released, REPOSITORY):
         site.must("apply", "-k", application(tmp_path, source))
         site.roll("shop", encrypted=True)
+
+
+def test_a_sidecar_keeps_the_user_s_own_key_when_a_generated_one_appears(site, tmp_path):
+    site.must("create", "secret", "generic", "shop-serf-sidecar-secrets", f"--from-literal={VARIABLE}={new_key()}")
+    site.must("apply", "-k", application(tmp_path, REPOSITORY))
+    site.roll("shop", encrypted=True)
+    site.create_sidecar_key("shop")  # as if a Helm release had left it behind
+    site.roll("shop", encrypted=True)
 
 
 def test_a_new_base_gets_its_key_from_the_command_in_its_log_and_keeps_it_in_a_rollback(site, released):

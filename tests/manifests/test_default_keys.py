@@ -273,6 +273,14 @@ def test_the_services_of_a_new_release_are_no_hooks(library):
     assert hooks_of(library.deploy()) == [None, None]
 
 
+def test_a_service_that_was_installed_as_a_hook_stays_one(library):
+    """Helm would refuse to take it over. The chart of 0.16.0 made it one, and it outlasts every upgrade."""
+    library.deploy()
+    _, join = services_of(library.server.running)
+    join["metadata"].setdefault("annotations", {})["helm.sh/hook"] = "pre-install,pre-upgrade"
+    assert hooks_of(library.deploy()) == [None, "post-delete"]
+
+
 def test_the_last_release_s_key_is_kept_and_previewed(release, tmp_path_factory):
     directory, chart = tmp_path_factory.mktemp("released"), release.chart
     charts = unpack(COMMIT, directory, "kubernetes") / "kubernetes/helm"
@@ -281,5 +289,3 @@ def test_the_last_release_s_key_is_kept_and_previewed(release, tmp_path_factory)
     release.chart = chart
     for objects in (parse(release.render("", "--is-upgrade").stdout), release.deploy()):
         assert key_source(objects) == made["metadata"]["name"] and not secrets_of(objects)
-    if release.kind == "library":  # Helm would refuse to take over the Service that the last release made a hook.
-        assert hooks_of(objects) == [None, "post-delete"]
