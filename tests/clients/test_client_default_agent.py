@@ -131,15 +131,17 @@ def test_a_given_address_is_never_replaced_by_the_socket(machine):
     assert "job:" not in machine.members()
 
 
-@pytest.mark.parametrize("directory_mode", [0o750, 0o755], ids=["directory", "socket"])
-def test_a_user_without_access_is_told_how_to_get_it(machine, directory_mode):
+@pytest.mark.parametrize("directory_mode, user, name",
+                         [(0o750, NOBODY, "nobody"), (0o755, NOBODY, "nobody"), (0o750, 54321, "54321")],
+                         ids=["directory", "socket", "not in passwd"])
+def test_a_user_without_access_is_told_the_command_that_admits_it(machine, directory_mode, user, name):
     machine.set_up()
     machine.start_agent("packaged", f"unix:{SOCKET}")
     (machine.directory / "serf").chmod(directory_mode)
-    log = machine.start_application(user=NOBODY)
-    wait_log(log, "Give an application access")
+    log = machine.start_application(user=user)
+    wait_log(log, f'run "sudo serf setup access {name}"')
     assert SOCKET in log.read_text()
-    assert "## Give an application access\n" in (REPOSITORY / "docs/http-api.md").read_text()
+    assert (f'without serf setup, add "application:{name}"' in log.read_text()) == (directory_mode == 0o755)
 
 
 def test_without_proc_a_socket_does_not_displace_the_default_port(machine):

@@ -18,8 +18,6 @@ const TABLES = "/proc/self/net"; // Without them, the port may well have a liste
 const DEFAULT_LISTENER = /^ *\d+: (?:0+|\w*0100007F|\w*7F000001):1CCD \S+ 0A \S+ \S+ \S+ +(\d+) /gm;
 const CONNECTION = /^ *\d+: \S+ \S+ (?!0A)\w\w /m;
 
-const ACCESS_FIX = 'see "Give an application access" in the HTTP API\'s manual';
-
 /** On a terminal, Deno stops the application to ask for a permission that it lacks. A socket takes both of these. */
 function mayUseFiles() {
   const permissions = Reflect.get(globalThis, "Deno")?.permissions;
@@ -85,15 +83,28 @@ function defaultAddress() {
   return usesPort ? DEFAULT_ADDRESS : `unix:${path ?? SOCKET}`;
 }
 
+/** The agent knows only the names in /etc/passwd, and any other user by its ID. */
+function ownUser() {
+  const id = String(attempt(() => process.geteuid?.()) ?? "USER");
+  const users = attempt(() => fs.readFileSync("/etc/passwd", "utf8"))?.split("\n").map((line) => line.split(":"));
+  return users?.find((fields) => fields[2] === id)?.[0] ?? id;
+}
+
+function accessFix() {
+  return `run "sudo serf setup access ${ownUser()}"`;
+}
+
 /**
  * Says what to do about a failure to connect.
  * @param {{ code?: string, address?: string, port?: number }} error
  */
 function connectionFix({ code, address, port }) {
-  if (code === "EACCES" && !port) return `let this user open the socket: ${ACCESS_FIX}`;
+  if (code === "EACCES" && !port) {
+    return `${accessFix()}, or without serf setup, add "application:${ownUser()}" to the agent's setting rpc_users`;
+  }
   const fix = "start it, or check SERF_RPC_ADDR";
   if (`${address}:${port}` === DEFAULT_ADDRESS && exists(STATE_DIRECTORY) && !exists(`${STATE_DIRECTORY}/.`)) {
-    return `${fix}; after serf setup, it listens on ${SOCKET}, which this user may not open: ${ACCESS_FIX}`;
+    return `${fix}; after serf setup, it listens on ${SOCKET}, which this user may not open: ${accessFix()}`;
   }
   return fix;
 }

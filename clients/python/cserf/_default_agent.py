@@ -24,8 +24,6 @@ _TABLES = "/proc/self/net"  # Without them, the port may well have a listener.
 _DEFAULT_PORT = re.compile(rb"(0+|\w*0100007F|\w*7F000001):1CCD")
 _LISTEN = b"0A"
 
-_ACCESS_FIX = 'see "Give an application access" in the HTTP API\'s manual'
-
 
 def default_address() -> str:
     """Call it for each connection, because the agent may start, or be set up, after the application."""
@@ -45,11 +43,25 @@ def default_address() -> str:
 def connection_fix(address: str, error: OSError) -> str:
     """Says what to do about a failure to connect."""
     if address.startswith("unix:") and isinstance(error, PermissionError):
-        return f"let this user open the socket: {_ACCESS_FIX}"
+        return f'{_access_fix()}, or without serf setup, add "application:{_user()}" to the agent\'s setting rpc_users'
     fix = "start it, or check SERF_RPC_ADDR"
     if address == DEFAULT_ADDRESS and os.path.isdir(_STATE_DIRECTORY) and not os.access(_STATE_DIRECTORY, os.X_OK):
-        return f"{fix}; after serf setup, it listens on {_SOCKET}, which this user may not open: {_ACCESS_FIX}"
+        return f"{fix}; after serf setup, it listens on {_SOCKET}, which this user may not open: {_access_fix()}"
     return fix
+
+
+def _access_fix() -> str:
+    return f'run "sudo serf setup access {_user()}"'
+
+
+def _user() -> str:
+    """The agent knows only the names in /etc/passwd, and any other user by its ID."""
+    user_id = str(os.geteuid())
+    with contextlib.suppress(OSError):
+        for line in Path("/etc/passwd").read_text("utf-8", "replace").splitlines():
+            if line.split(":")[2:3] == [user_id]:
+                return line.partition(":")[0]
+    return user_id
 
 
 def _is_set_up() -> bool:

@@ -23,7 +23,6 @@ const (
 	clusterFile    = "/etc/serf/cluster.json"
 	setupCopy      = "/var/lib/serf-setup" + clusterFile
 	tables         = "/proc/self/net" // Without them, the port may well have a listener.
-	accessFix      = `see "Give an application access" in the HTTP API's manual`
 )
 
 // The kernel's notation: any address or 127.0.0.1 in either byte order, and port 7373.
@@ -50,12 +49,28 @@ func usesDefaultPort() bool {
 // withFix adds what to do about a failure to connect, where the error does not make that obvious.
 func withFix(err error, network, address string) error {
 	if network == "unix" && errors.Is(err, os.ErrPermission) {
-		return fmt.Errorf("%w; let this user open the socket: %s", err, accessFix)
+		return fmt.Errorf(`%w; %s, or without serf setup, add "application:%s" to the agent's setting rpc_users`, err, accessFix(), ownUser())
 	}
 	if address == defaultAddress && exists(stateDirectory) && !exists(stateDirectory+"/.") {
-		return fmt.Errorf("%w; after serf setup, the agent listens on %s, which this user may not open: %s", err, setupSocket, accessFix)
+		return fmt.Errorf("%w; after serf setup, the agent listens on %s, which this user may not open: %s", err, setupSocket, accessFix())
 	}
 	return err
+}
+
+func accessFix() string {
+	return `run "sudo serf setup access ` + ownUser() + `"`
+}
+
+// ownUser returns the user as the agent knows it: by its name in /etc/passwd, or else by its ID.
+func ownUser() string {
+	id := fmt.Sprint(os.Geteuid())
+	users, _ := os.ReadFile("/etc/passwd")
+	for _, line := range strings.Split(string(users), "\n") {
+		if fields := strings.Split(line, ":"); len(fields) > 2 && fields[2] == id {
+			return fields[0]
+		}
+	}
+	return id
 }
 
 func exists(path string) bool {
