@@ -177,6 +177,24 @@ def test_the_environment_turns_standalone_on_unless_the_application_decides(apps
     assert app("status")["name"] == name
 
 
+@pytest.mark.parametrize("value, argument, warnings", [("1", None, 1), ("1", True, 0), ("", True, 0)])
+def test_the_variable_causes_one_warning_unless_the_application_asks_for_standalone_itself(language, value, argument, warnings):
+    _, log = run_script(language, None, {"python": f"""
+        import os, cserf
+        from cserf.testing import MemoryCluster
+
+        os.environ["SERF_STANDALONE"] = "{value}"
+        for _ in range(2):
+            cserf.connect(standalone={argument})
+        MemoryCluster().connect("web-1")
+    """, "node": f"""
+        process.env.SERF_STANDALONE = "{value}";
+        for (const _ of [1, 2]) require("cserf").connect({{ standalone: {json.dumps(argument)} ?? undefined }});
+        new (require("cserf/testing").MemoryCluster)().connect("web-1");
+    """}[language])
+    assert ["SERF_STANDALONE is set" in line for line in log.splitlines()] == [True] * warnings
+
+
 def test_a_value_of_the_variable_that_could_mean_either_is_refused(apps, language):
     apps.start(language, None, ready=False, SERF_STANDALONE="off?").wait_log("invalid SERF_STANDALONE")
 
@@ -230,7 +248,8 @@ for text in "first", "second", "third":
 @pytest.mark.parametrize("is_standalone, context", [(True, "cluster"), (True, "contextlib.AsyncExitStack()"), (False, "cluster")])
 def test_a_cluster_that_is_connected_at_import_works_under_each_test_client(agent, is_standalone, context):
     source = APPLICATION.replace("SETUP", 'os.environ["SERF_STANDALONE"] = "1"' * is_standalone).replace("CONTEXT", context)
-    assert run_script("python", agent, source) == ([], "")
+    output, log = run_script("python", agent, source)
+    assert not output and ["SERF_STANDALONE is set" in line for line in log.splitlines()] == [True] * is_standalone
 
 
 def test_a_cache_from_before_a_cluster_was_opened_again_serves_no_stale_value():
