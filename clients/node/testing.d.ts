@@ -26,6 +26,12 @@ export class MemoryCluster {
    * agent. Rejects if that takes more than `timeout`, or ten seconds.
    */
   stop(name: string, timeout?: number): Promise<void>;
+  /**
+   * Kills a member's agent, and leaves its processes running. Their work is told to stop. Each job moves once
+   * its work has returned, or else 1.5 seconds after its stop timeout, and then runs twice. Rejects if that
+   * takes more than `timeout`, or ten seconds.
+   */
+  crash(name: string, timeout?: number): Promise<void>;
   /** Closes all that connect() has returned. */
   close(): Promise<void>;
   /** Calls close(), for `await using`. */

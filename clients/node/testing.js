@@ -4,12 +4,12 @@
 const { connectTo } = require("./lib/cluster.js");
 const { Member, Network } = require("./lib/memory.js");
 const { within } = require("./lib/timers.js");
-const { DISCONNECTED } = require("./lib/watch.js");
 
 /** @import { Cluster } from "./index.js" */
 /** @import * as api from "./testing.js" */
 
 const TIMEOUT_MS = 10_000;
+const CRASH_MARGIN_MS = 1500; // how long a successor waits beyond the stop timeout of a runner whose agent is lost
 
 class MemoryCluster {
   #network = new Network();
@@ -38,19 +38,26 @@ class MemoryCluster {
   /** @type {api.MemoryCluster["stop"]} */
   async stop(name, timeout = TIMEOUT_MS) {
     const network = this.#network;
-    const member = network.members.get(name);
-    if (!member) throw new TypeError(`no running member is named "${name}"`);
-    const own = () => [...network.jobs.values()].flatMap((candidates) => [...candidates]).filter((candidate) => candidate.member === member);
-    const working = () => own().find(({ role }) => role !== "standby");
+    const member = this.#member(name);
+    const working = () => member.candidates.find(({ role }) => role !== "standby");
     member.isLeaving = true;
     network.assignJobs();
     if (!await within(timeout, network.until(() => !working()))) {
       throw new Error(`the job "${working()?.job}" on "${name}" has not stopped after ${timeout} ms`);
     }
-    network.members.delete(name);
-    for (const candidate of own()) candidate.close();
-    for (const watch of member.watches.keys()) watch.deliver(DISCONNECTED);
-    network.announce();
+    member.exit();
+  }
+
+  /** @type {api.MemoryCluster["crash"]} */
+  async crash(name, timeout = TIMEOUT_MS) {
+    const member = this.#member(name);
+    member.exit();
+    await Promise.all(member.candidates.map(async (candidate) => {
+      const limit = candidate.stopTimeoutMs + CRASH_MARGIN_MS;
+      if (await within(Math.min(limit, timeout), this.#network.until(() => !candidate.isOpen))) return;
+      if (limit > timeout) throw new Error(`the job "${candidate.job}" on "${name}" has not stopped after ${timeout} ms`);
+      candidate.close();
+    }));
   }
 
   async close() {
@@ -59,6 +66,13 @@ class MemoryCluster {
 
   [Symbol.asyncDispose]() {
     return this.close();
+  }
+
+  /** @param {string} name */
+  #member(name) {
+    const member = this.#network.members.get(name);
+    if (!member) throw new TypeError(`no running member is named "${name}"`);
+    return member;
   }
 }
 

@@ -92,7 +92,15 @@ async function peers() {
   seen.peers = lists.map((list) => list.available.map((peer) => [peer.name, peer.ports]));
   const all = await first.peers();
   seen.owners = [..."abcd"].map((key) => all.owner(key).name);
-  seen["invalid filter"] = await outcome(first.peers({ tags: { zone: "(" } }));
+}
+
+async function refusals() {
+  const filters = ["(", "(?!canary).*", "(?=e).*", ".*(?<!t)", "\\\\(?<=.)", "\\(?!", "[(?!]", "(?:east)"];
+  seen.filters = await Promise.all(filters.map((zone) => outcome(first.peers({ tags: { zone } }))));
+  const options = [{ tags: { zone: "(?!canary).*" } }, { stopTimeout: 3_601_000 }, { stopTimeout: 3_600_000 }];
+  const candidates = options.map((each, number) => first.job(`export ${"abc"[number]}`, { start() {}, stop() {} }, { service: "shop", ...each }));
+  await eventually(() => candidates.every((job) => job.error || job.reason === "unselected"));
+  seen["refused jobs"] = candidates.map((job) => job.error?.code ?? job.reason);
 }
 
 async function moves() {
@@ -113,7 +121,7 @@ const members = AGENTS ? new RealCluster() : new MemoryCluster();
 for (const [name, options] of Object.entries(MEMBERS)) clusters[name] = await members.connect(name, options);
 const [first, second, third] = Object.values(clusters);
 const worker = await members.connect("web-2");
-for (const scenario of [caches, messages, peers, moves]) {
+for (const scenario of [caches, messages, peers, refusals, moves]) {
   console.error(scenario.name);
   await scenario();
 }

@@ -93,7 +93,16 @@ def peers():
     seen["peers"] = [[[peer.name, peer.ports] for peer in first.peers(**selection).available]
                      for selection in ({"service": "shop"}, {"tags": {"zone": "east|west"}})]
     seen["owners"] = [first.peers().owner(key).name for key in "abcd"]
-    seen["invalid filter"] = outcome(lambda: first.peers(tags={"zone": "("}))
+
+
+def refusals():
+    filters = ["(", "(?!canary).*", "(?=e).*", ".*(?<!t)", r"\\(?<=.)", r"\(?!", "[](?!]", "(?:east)"]
+    seen["filters"] = [outcome(lambda: first.peers(tags={"zone": expression})) for expression in filters]
+    options = [{"tags": {"zone": "(?!canary).*"}}, {"stop_timeout": 3601}, {"stop_timeout": 3600}]
+    candidates = [first.job(f"export {'abc'[number]}", lambda stopping: stopping.wait(), service="shop", **each)
+                  for number, each in enumerate(options)]
+    eventually(lambda: all(job.error or job.reason == "unselected" for job in candidates))
+    seen["refused jobs"] = [job.error.code if job.error else job.reason for job in candidates]
 
 
 def moves():
@@ -113,7 +122,7 @@ members = RealCluster() if AGENTS else MemoryCluster()
 clusters = {name: members.connect(name, **options) for name, options in MEMBERS.items()}
 first, second, third = clusters.values()
 worker = members.connect("web-2")
-for scenario in caches, messages, peers, moves:
+for scenario in caches, messages, peers, refusals, moves:
     print(scenario.__name__, file=sys.stderr)
     scenario()
 print(json.dumps(seen))

@@ -99,6 +99,27 @@ def test_standalone_mode_works_while_fake_timers_hold_everything_back():
     assert output == ["first,first,usable,hello,stopped"]
 
 
+def test_a_standalone_job_has_started_when_a_test_advances_its_fake_timers():
+    """Like Vitest's advanceTimersByTimeAsync, the test first lets the event loop take one turn."""
+    output, _ = run_script("node", None, """
+        const { mock } = require("node:test");
+        const realImmediate = setImmediate;
+        mock.timers.enable();
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          let runs = 0, interval;
+          const start = () => (interval = setInterval(() => runs++, 1000));
+          cluster.job("report", { start, stop: () => clearInterval(interval) });
+          cluster.job("withdrawn", () => console.log("started")).close();
+          await new Promise(realImmediate);
+          mock.timers.tick(5000);
+          await cluster.close();
+          mock.timers.tick(5000);
+          console.log(runs);
+        });
+    """)
+    assert output == ["5"]
+
+
 def test_node_opts_out_of_the_proxy_that_a_runtime_gives_every_pool(agent):
     """Deno takes http_proxy for any http.Agent without a `proxyEnv`."""
     output, _ = run_script("node", agent, """

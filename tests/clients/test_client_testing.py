@@ -26,7 +26,8 @@ OBSERVATIONS = {
     "limits": ["ok", "too-large", "ok", "too-large", "ok", "too-large", 978, True],
     "peers": [[["web-2", {"shop": 8080}]], [["web-1", {}], ["web-2", {"shop": 8080}]]],
     "owners": [max(MEMBERS, key=lambda name: sha256(f"{key}\n{name}".encode()).digest()) for key in "abcd"],
-    "invalid filter": "invalid-parameter",
+    "filters": ["invalid-parameter"] * 5 + ["ok"] * 3,
+    "refused jobs": ["invalid-parameter", "invalid-parameter", "unselected"],
     "runners": ["web-3", "web-1"],
     "steps": ["consumer starts on web-3", "consumer returns on web-3", "consumer stops on web-3", "consumer starts on web-1"],
     "stopped": [False, False, {"web-3": "gone"}],
@@ -121,6 +122,68 @@ def test_a_member_in_memory_stops_only_once_its_work_has_returned_and_shards_spr
         })();
     """}[language])
     assert output == ["web-2"]
+
+
+def test_after_a_crash_in_memory_a_job_moves_once_its_work_has_returned_or_its_time_is_up(language):
+    output, log = run_script(language, None, {"python": """
+        import threading, time, unittest
+        from cserf.testing import MemoryCluster
+
+        def prompt(stopping):
+            stopping.wait()
+            time.sleep(0.2)
+            print("returned")
+
+        gate = threading.Event()
+        with MemoryCluster() as members:
+            crashed = [members.connect(name) for name in ("web-1", "web-2", "web-3")]
+            crashed[0].job("prompt", prompt, stop_timeout=3600)
+            stuck = crashed[1].job("stuck", lambda stopping: gate.wait(), stop_timeout=1)
+            crashed[2].job("patient", lambda stopping: gate.wait(), stop_timeout=3600)
+            survivor = members.connect("survivor")
+            for job in "prompt", "stuck", "patient":
+                members.runner(job)
+                survivor.job(job, lambda stopping: stopping.wait())
+            members.crash("web-1")
+            print(members.runner("prompt"))
+            members.crash("web-2")
+            print(members.runner("stuck"))
+            assert stuck.running
+            with unittest.TestCase().assertRaisesRegex(TimeoutError, "'patient' on 'web-3' has not stopped"):
+                members.crash("web-3", 0.2)
+            assert not any(cluster.connected for cluster in crashed) and len(survivor.peers().all) == 1
+            gate.set()
+            print(members.runner("patient"))
+    """, "node": """
+        const { ok, rejects } = require("node:assert");
+        const { once } = require("node:events");
+        const { setTimeout: sleep } = require("node:timers/promises");
+        (async () => {
+          await using members = new (require("cserf/testing").MemoryCluster)();
+          const gate = Promise.withResolvers();
+          const prompt = (signal) => once(signal, "abort").then(() => sleep(200)).then(() => console.log("returned"));
+          const crashed = await Promise.all(["web-1", "web-2", "web-3"].map((name) => members.connect(name)));
+          crashed[0].job("prompt", prompt, { stopTimeout: 3_600_000 });
+          const stuck = crashed[1].job("stuck", () => gate.promise, { stopTimeout: 1000 });
+          crashed[2].job("patient", () => gate.promise, { stopTimeout: 3_600_000 });
+          const survivor = await members.connect("survivor");
+          for (const job of ["prompt", "stuck", "patient"]) {
+            await members.runner(job);
+            survivor.job(job, { start() {}, stop() {} });
+          }
+          await members.crash("web-1");
+          console.log(await members.runner("prompt"));
+          await members.crash("web-2");
+          console.log(await members.runner("stuck"));
+          ok(stuck.running);
+          await rejects(members.crash("web-3", 200), /"patient" on "web-3" has not stopped/);
+          ok(!crashed.some((cluster) => cluster.connected) && (await survivor.peers()).all.length === 1);
+          gate.resolve();
+          console.log(await members.runner("patient"));
+        })();
+    """}[language])
+    assert output == ["returned", "survivor", "survivor", "survivor"]
+    assert ["stuck" in line for line in log.splitlines() if "may run twice" in line] == [True]
 
 
 def test_a_dozen_clusters_cause_no_warning_and_each_stops_its_job_at_the_exit():

@@ -9,8 +9,10 @@ const { EventEmitter, once } = require("node:events");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { url } = require("./agent.js");
 const { CserfError, TooLargeError, UnavailableError } = require("./errors.js");
+const { STOP_TIMEOUT_MS } = require("./job.js");
 const { owner } = require("./peers.js");
 const { within } = require("./timers.js");
+const { DISCONNECTED } = require("./watch.js");
 
 /** @import * as api from "../testing.js" */
 /** @import { Json } from "./agent.js" */
@@ -26,7 +28,27 @@ const FILTER_ENCODING = { node: 4, tag: 19 };
 const RESTART_DELAY_MS = 1000;
 const FAILURES_MAX = 3; // A job then prefers other members.
 const PLANNED_STOP_S = 3600;
+const STOP_TIMEOUT_MAX_MS = 3_600_000;
+const ESCAPE_OR_CLASS = /\\.|\[\^?\]?(?:\\.|[^\\\]])*\]/gs;
+const LOOKAROUND = /\(\?<?[=!]/;
 const SHARD = /[ -/:-@[-`{-~]\d+$/; // a space or punctuation, and a number
+
+/** @param {string} expression */
+function compile(expression) {
+  if (LOOKAROUND.test(expression.replaceAll(ESCAPE_OR_CLASS, "x"))) {
+    throw new SyntaxError("the agent's syntax, RE2, has no lookahead or lookbehind");
+  }
+  return new RegExp(`^(?:${expression})$`);
+}
+
+/** @param {URLSearchParams} parameters */
+function stopTimeoutMs(parameters) {
+  const milliseconds = parseFloat(parameters.get("stop_timeout") ?? String(STOP_TIMEOUT_MS));
+  if (milliseconds > STOP_TIMEOUT_MAX_MS) {
+    throw new CserfError(`invalid stop_timeout of ${milliseconds} ms: the limit is 1h`, "invalid-parameter");
+  }
+  return milliseconds;
+}
 
 /** @param {string} path */
 function parse(path) {
@@ -35,7 +57,7 @@ function parse(path) {
   const tags = parameters.getAll("tag").map((tag) => {
     const at = tag.indexOf("=");
     try {
-      return { key: tag.slice(0, at), expression: new RegExp(`^(?:${tag.slice(at + 1)})$`) };
+      return { key: tag.slice(0, at), expression: compile(tag.slice(at + 1)) };
     } catch (cause) {
       throw new CserfError(`invalid tag filter "${tag}": ${cause}`, "invalid-parameter", { cause });
     }
@@ -69,11 +91,24 @@ class Candidate {
     this.member = member;
     this.request = request;
     this.job = request.name;
+    this.stopTimeoutMs = stopTimeoutMs(request.parameters);
+  }
+
+  get isOpen() {
+    return this.#isOpen;
+  }
+
+  /** Without its agent, a runner still holds its successor back until it is closed. */
+  get #isConnected() {
+    return this.#isOpen && this.member.isRunning;
   }
 
   get hasInput() {
-    return this.#records.length > 0 || !this.#isOpen;
+    return this.#records.length > 0 || !this.#isConnected;
   }
+
+  /** Nothing is ever in transit, and a turn of the event loop would come too late for a test with fake timers. */
+  async catchUp() {}
 
   async read() {
     const { network } = this.member;
@@ -82,7 +117,7 @@ class Candidate {
       network.emit("change");
     }
     if (!this.hasInput) await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
-    if (!this.#isOpen) throw new UnavailableError("the agent has closed the connection", "disconnected");
+    if (!this.#isConnected) throw new UnavailableError("the agent has closed the connection", "disconnected");
     return this.#records.splice(0);
   }
 
@@ -93,6 +128,11 @@ class Candidate {
     network.assign(this.job);
     this.#wake();
     network.emit("change");
+  }
+
+  /** Lets a waiting read() notice that the agent has exited. */
+  wake() {
+    this.#wake();
   }
 
   /** @param {Candidate["role"]} role @param {Json} record */
@@ -199,6 +239,23 @@ class Member {
     this.network.announce();
   }
 
+  get isRunning() {
+    return this.network.members.get(this.name) === this;
+  }
+
+  get candidates() {
+    return [...this.network.jobs.values()].flatMap((candidates) => [...candidates]).filter(({ member }) => member === this);
+  }
+
+  /** Ends all of the agent's connections. */
+  exit() {
+    this.isLeaving = true;
+    if (this.isRunning) this.network.members.delete(this.name);
+    for (const candidate of this.candidates) candidate.wake();
+    for (const watch of this.watches.keys()) watch.deliver(DISCONNECTED);
+    this.network.announce();
+  }
+
   /** @param {Request} request */
   matches({ parameters, tags }) {
     const hasService = parameters.getAll("service").every((service) => Object.hasOwn(this.services, service));
@@ -271,7 +328,7 @@ class Member {
   close() {}
 
   #checkRunning() {
-    if (this.network.members.get(this.name) === this) return;
+    if (this.isRunning) return;
     throw new UnavailableError(`cannot reach the agent: the member "${this.name}" has been stopped`, "unreachable");
   }
 

@@ -19,7 +19,8 @@ from ._errors import CserfError, TooLargeError, UnavailableError
 from ._messages import Record
 from ._peers import owner
 from ._threads import lock
-from ._watch import Watch
+from ._watch import DISCONNECTED, Watch
+from ._work import STOP_TIMEOUT_S
 
 # The agent's default limits, and what its encoding adds to the names and the payload.
 LIMITS = {"event": ("user_event_size_limit", 512, 30), "query": ("query_size_limit", 1024, 110),
@@ -27,9 +28,28 @@ LIMITS = {"event": ("user_event_size_limit", 512, 30), "query": ("query_size_lim
 RESTART_DELAY_S = 1
 FAILURES_MAX = 3  # A job then prefers other members.
 PLANNED_STOP_S = 3600
+STOP_TIMEOUT_MAX_S = 3600
+CRASH_MARGIN_S = 1.5  # how long a successor waits beyond the stop timeout of a runner whose agent is lost
+ESCAPE_OR_CLASS = re.compile(r"\\.|\[\^?\]?(?:\\.|[^\\\]])*\]", re.DOTALL)
+LOOKAROUND = re.compile(r"\(\?<?[=!]")
 SHARD = re.compile(r"[ -/:-@\[-`{-~][0-9]+$")  # a space or punctuation, and a number
 
 Parameters = dict[str, list[str]]
+
+
+def _check_expression(expression: str) -> None:
+    re.compile(expression)
+    if LOOKAROUND.search(ESCAPE_OR_CLASS.sub("x", expression)):
+        raise re.error("the agent's syntax, RE2, has no lookahead or lookbehind")
+
+
+def _stop_timeout(parameters: Parameters) -> float:
+    if "stop_timeout" not in parameters:
+        return STOP_TIMEOUT_S
+    seconds = int(parameters["stop_timeout"][0].removesuffix("ms")) / 1000
+    if seconds > STOP_TIMEOUT_MAX_S:
+        raise CserfError(f"invalid stop_timeout of {seconds:g} s: the limit is 1h", "invalid-parameter")
+    return seconds
 
 
 def _parse(target: str) -> tuple[str, str, Parameters]:
@@ -38,7 +58,7 @@ def _parse(target: str) -> tuple[str, str, Parameters]:
     parameters = parse_qs(query)
     for tag in parameters.get("tag", ()):
         try:
-            re.compile(tag.partition("=")[2])
+            _check_expression(tag.partition("=")[2])
         except re.error as error:
             raise CserfError(f"invalid tag filter {tag!r}: {error}", "invalid-parameter") from error
     return route, unquote(name), parameters
@@ -56,6 +76,7 @@ class Candidate:
 
     def __init__(self, member: Member, job: str, parameters: Parameters) -> None:
         self.member, self.job, self.parameters = member, job, parameters
+        self.stop_timeout = _stop_timeout(parameters)
         self.role = "standby"  # then "starting" until the client has started the work, "running" and "stopping"
         self.reason: str | None = None  # the last one for which it was told to stand by
         self.records: list[Record] = []
@@ -71,13 +92,17 @@ class Candidate:
             self.changed.wait_for(self.has_input, min(timeout, RESTART_DELAY_S))
             if self.reason == "failed":
                 network.assign(self.job)  # The delay after the failure may have passed.
-            if not self.is_open:
+            if not self._is_connected():
                 raise UnavailableError("the agent has closed the connection", "disconnected")
             records, self.records = self.records, []
             return records
 
     def has_input(self) -> bool:
-        return bool(self.records) or not self.is_open
+        return bool(self.records) or not self._is_connected()
+
+    def _is_connected(self) -> bool:
+        """Without its agent, a runner still holds its successor back until it is closed."""
+        return self.is_open and self.member.is_running()
 
     def close(self) -> None:
         network = self.member.network
@@ -231,8 +256,25 @@ class Member:
     def close_idle(self) -> None:
         """There are no connections."""
 
+    def is_running(self) -> bool:
+        return self.network.members.get(self.name) is self
+
+    def candidates(self) -> list[Candidate]:
+        return [each for candidates in self.network.jobs.values() for each in candidates if each.member is self]
+
+    def exit(self) -> None:
+        """Ends all of the agent's connections. The caller holds the lock."""
+        self.is_leaving = True
+        if self.is_running():
+            del self.network.members[self.name]
+        for candidate in self.candidates():
+            candidate.changed.notify_all()
+        for watch in list(self.watches):
+            watch.deliver(DISCONNECTED)
+        self.network.announce()
+
     def _check_running(self) -> None:
-        if self.network.members.get(self.name) is not self:
+        if not self.is_running():
             raise UnavailableError(f"cannot reach the agent: the member {self.name!r} has been stopped", "unreachable")
 
     def _watching(self, name: str) -> list[Watch]:

@@ -10,12 +10,12 @@ It has the agent's default size limits. It has no latency, partitions or health 
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Mapping
 
 from ._cluster import Cluster
-from ._memory import Candidate, Member, Network
+from ._memory import CRASH_MARGIN_S, Member, Network
 from ._threads import lock
-from ._watch import DISCONNECTED
 
 __all__ = ["MemoryCluster"]
 
@@ -51,25 +51,30 @@ class MemoryCluster:
         """Shuts a member's agent down. Its jobs move once their work has returned, and its processes then have no agent.
         Raises TimeoutError if that takes more than `timeout` seconds."""
         def working() -> list[str]:
-            return [each.job for each in own() if each.role != "standby"]
-
-        def own() -> list[Candidate]:
-            return [each for candidates in network.jobs.values() for each in candidates if each.member is member]
+            return [each.job for each in member.candidates() if each.role != "standby"]
 
         network = self._network
         with lock:
-            if not (member := network.members.get(name)):
-                raise ValueError(f"no running member is named {name!r}")
+            member = self._member(name)
             member.is_leaving = True
             network.assign_jobs()
             if not network.changed.wait_for(lambda: not working(), timeout):
                 raise TimeoutError(f"the job {working()[0]!r} on {name!r} has not stopped after {timeout:g} s")
-            network.members.pop(name, None)
-            for candidate in own():
+            member.exit()
+
+    def crash(self, name: str, timeout: float = 10) -> None:
+        """Kills a member's agent, and leaves its processes running. Their work is told to stop, and async work is canceled
+        after its stop timeout. Each job moves once its work has returned, or else 1.5 seconds after that timeout, and then
+        runs twice. Raises TimeoutError if that takes more than `timeout` seconds."""
+        with lock:
+            member, crashed_at = self._member(name), time.monotonic()
+            member.exit()
+            for candidate in sorted(member.candidates(), key=lambda each: each.stop_timeout):
+                limit = candidate.stop_timeout + CRASH_MARGIN_S
+                remaining = crashed_at + min(limit, timeout) - time.monotonic()
+                if not self._network.changed.wait_for(lambda: not candidate.is_open, remaining) and limit > timeout:
+                    raise TimeoutError(f"the job {candidate.job!r} on {name!r} has not stopped after {timeout:g} s")
                 candidate.close()
-            for watch in list(member.watches):
-                watch.deliver(DISCONNECTED)
-            network.announce()
 
     def close(self) -> None:
         """Closes all that connect() has returned."""
@@ -81,6 +86,9 @@ class MemoryCluster:
 
     async def astop(self, name: str, timeout: float = 10) -> None:
         await asyncio.to_thread(self.stop, name, timeout)
+
+    async def acrash(self, name: str, timeout: float = 10) -> None:
+        await asyncio.to_thread(self.crash, name, timeout)
 
     async def aclose(self) -> None:
         await asyncio.gather(*(cluster.aclose() for cluster in self._clusters))
@@ -96,3 +104,8 @@ class MemoryCluster:
 
     async def __aexit__(self, *exception: object) -> None:
         await self.aclose()
+
+    def _member(self, name: str) -> Member:
+        if not (member := self._network.members.get(name)):
+            raise ValueError(f"no running member is named {name!r}")
+        return member
