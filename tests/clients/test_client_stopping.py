@@ -76,6 +76,53 @@ def test_an_async_job_is_canceled_only_after_a_failures_stop_timeout_and_then_un
     assert output == ["canceled True"] * 3 * is_killed and ("may run twice" in log) == is_killed
 
 
+@pytest.mark.parametrize("swallowed", [0, 1])
+def test_a_canceled_job_has_time_for_its_cleanup_even_if_it_has_swallowed_a_cancellation(swallowed):
+    output, _ = run_script("python", None, f"""
+        import asyncio, contextlib, threading
+        from cserf.testing import MemoryCluster
+
+        async def consume(stopping):
+            try:
+                for _ in range({swallowed}):
+                    with contextlib.suppress(asyncio.CancelledError):
+                        await asyncio.Future()
+                await asyncio.Future()
+            finally:
+                await asyncio.sleep(0.5)
+                print("put back")
+
+        async def main():
+            stopped = threading.Event()
+            async with MemoryCluster() as members:
+                members.connect("web-1").job("consumer", consume, stop_timeout=0.1, on_stop=lambda job: stopped.set())
+                await members.arunner("consumer")
+                await members.acrash("web-1")
+                await asyncio.to_thread(stopped.wait)
+
+        asyncio.run(main())
+    """)
+    assert output == ["put back"]
+
+
+def test_closing_the_jobs_waits_for_their_work_and_leaves_the_cluster_open():
+    assert run_script("node", None, """
+        const { once } = require("node:events");
+        require("cserf").connect({ standalone: true }).then(async (cluster) => {
+          const work = (name) => async (signal) => {
+            await once(signal, "abort");
+            await new Promise(setImmediate);
+            console.log(name);
+          };
+          const jobs = ["first", "second"].map((name) => cluster.job(name, work(name)));
+          while (!jobs.every((job) => job.running)) await new Promise(setImmediate);
+          await cluster.closeJobs();
+          await cluster.cache("pages", new Map()).invalidate("home");
+          console.log(cluster.connected);
+        });
+    """) == (["first", "second", "true"], "")
+
+
 def test_an_async_job_that_the_end_of_its_loop_cancels_is_handed_over_only_after_its_cleanup():
     assert run_script("python", None, """
         import asyncio, cserf
