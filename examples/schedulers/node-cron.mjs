@@ -32,7 +32,7 @@ const cluster = await connect();
 cluster.job("reminders", scheduled("* * * * * *", sendReminders));
 cluster.job("report", scheduled("*/5 * * * *", sendReport));
 
-// In a web server, do this after its last request.
+// In a web server, await cluster.closeJobs() before you close its port, and do this after its last request.
 process.once("SIGTERM", async () => {
   await cluster.close();
   process.exit();

@@ -28,8 +28,10 @@ app.put("/pages/:name", express.text(), async ({ params: { name }, body }, respo
 });
 const server = app.listen(process.env.PORT ?? 8080);
 
+// Stop the jobs first, because one with a `service` has only five seconds once the port has closed.
 // Close the client after the last request, because a closed client cannot invalidate.
-process.once("SIGTERM", () => {
+process.once("SIGTERM", async () => {
+  await cluster.closeJobs();
   server.close(async () => {
     await cluster.close();
     process.exit();

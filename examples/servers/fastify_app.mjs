@@ -24,8 +24,10 @@ app.put("/pages/:name", async (request) => {
 });
 await app.listen({ host: process.env.HOST ?? "0.0.0.0", port: Number(process.env.PORT ?? 8080) });
 
+// Stop the jobs first, because one with a `service` has only five seconds once the port has closed.
 // Close the client after the last request, because a closed client cannot invalidate.
 process.once("SIGTERM", async () => {
+  await cluster.closeJobs();
   await app.close();
   await cluster.close();
   process.exit();

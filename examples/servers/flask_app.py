@@ -1,4 +1,7 @@
-"""A job and a cache in Flask: gunicorn --workers=3 flask_app:app
+"""A job and a cache in Flask: gunicorn --workers=3 --graceful-timeout=120 --timeout=120 flask_app:app
+
+Both timeouts must exceed the job's longest task. The first applies at shutdown, and the second to a worker that
+--max-requests or a reload replaces.
 
 With --preload, the job runs in gunicorn's master process, because jobs stay in the parent after a fork. If the job
 starts subprocesses, register it in the post_worker_init hook instead, or the master would reap them.

@@ -70,8 +70,8 @@ def django(deployment):
     directory = deployment.directory
     (directory / "shop.py").rename(directory / "plain_shop.py")
     (directory / "django_shop").rename(directory / "shop")
-    deployment.write("shop/caches.py", example("django_site/caches.py"))
-    deployment.write("shop/jobs.py", example("django_site/jobs.py"))
+    for module in "answers.py", "caches.py", "jobs.py":
+        deployment.write(f"shop/{module}", example(f"django_site/{module}"))
     for entry_point in "wsgi.py", "asgi.py":
         deployment.write(f"shop/{entry_point}", with_bad_callback(example(f"django_site/{entry_point}")))
     deployment.variables["DJANGO_SETTINGS_MODULE"] = "shop.settings"
@@ -96,6 +96,13 @@ def express(deployment):
     link_node_packages(deployment.directory, "express", "lru-cache")
     deployment.write("express_app.mjs", example("express_app.mjs") + BAD_CALLBACK)
     return "node", "express_app.mjs"
+
+
+def fastify(deployment):
+    link_node_packages(deployment.directory, "fastify", "lru-cache")
+    deployment.write("fastify_app.mjs", example("fastify_app.mjs") + BAD_CALLBACK)
+    deployment.variables["HOST"] = "127.0.0.1"
+    return "node", "fastify_app.mjs"
 
 
 def node_cluster(deployment):

@@ -1,10 +1,12 @@
 """The applications of examples/servers in real servers. Every page names the worker that has rendered it, and that load."""
 
 import collections
+import concurrent.futures
 import os
 import re
 import signal
 import time
+from pathlib import Path
 
 import pytest
 
@@ -87,6 +89,61 @@ def test_a_server_that_shuts_down_lets_the_job_finish_its_task(deployment, serve
     (deployment.directory / "hold").unlink()
     assert replica.process.wait(TIMEOUT_S) == 0
     assert deployment.ledger.entries()[-1][1] == "end"
+
+
+@pytest.mark.parametrize("name", ["express", *(pytest.param(name, marks=pytest.mark.slow)
+                                               for name in ("fastify", "node_cluster", "nestjs_pm2"))])
+def test_a_node_server_keeps_its_port_open_until_its_job_has_stopped(deployment, name):
+    """A job with a `service` would otherwise have only its stop timeout."""
+    deployment.write("home", "first")
+    deployment.write("hold", "")
+    replica, = deployment.start(getattr(servers, name)(deployment), count=1)
+    wait_until(deployment.ledger.entries, "a task has begun")
+    replica.wait_listening()
+    replica.process.terminate()
+    wait_until(lambda: "Waiting for job" in replica.log(), "the task has outlasted the stop timeout")
+    replica.request("PUT", "/pages/home", "second")
+    (deployment.directory / "hold").unlink()
+    assert replica.process.wait(TIMEOUT_S) == 0
+    assert [step for _, step in deployment.ledger.entries()] == ["begin", "end"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name, example", [("gunicorn", "flask_app.py"), ("django", "django_site/wsgi.py"), ("uwsgi", None)])
+def test_a_worker_that_is_recycled_finishes_its_task(deployment, name, example):
+    """The servers' default timeouts are scaled down to three seconds, and the example's own options override them."""
+    deployment.write("home", "first")
+    deployment.write("hold", "")
+    *command, last = getattr(servers, name)(deployment)
+    if example:
+        own = re.findall(r"--\S*timeout=\d+", servers.example(example).splitlines()[0])
+        command += ["--timeout=3", "--graceful-timeout=3", *own, "--workers=1", "--max-requests=1", last]
+    else:
+        command += ["--worker-reload-mercy=3", f"--ini={last}", "--processes=1", "--max-requests=1", "--min-worker-lifetime=1"]
+    replica, = deployment.start(command, count=1)
+    (worker, _), = wait_until(deployment.ledger.entries, "a task has begun")
+    replica.request("GET", "/pages/home")
+    wait_until(lambda: "Waiting for job" in replica.log(), "the worker has been exiting for five seconds")
+    (deployment.directory / "hold").unlink()
+    deployment.ledger.wait_runner(other_than=[worker])
+    deployment.ledger.assert_no_overlap()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("server", ["django", "django_uvicorn"], indirect=True)
+def test_a_django_answerer_keeps_no_connection_after_a_burst_of_queries(deployment, server):
+    def ask(_):
+        return Api(replica.agent).ok("POST", f"/v1/query/page-count?timeout={TIMEOUT_S}s")[0]["payload"]
+
+    def connections():
+        files = (file for worker in workers for file in Path(f"/proc/{pid_of(worker)}/fd").iterdir())
+        return sum(os.path.realpath(file).endswith("/shop.db") for file in files)
+
+    replica, = deployment.start(server.command, count=1)
+    workers = replica.wait_cached("first") - {deployment.ledger.wait_runner()}
+    with concurrent.futures.ThreadPoolExecutor(20) as pool:
+        assert list(pool.map(ask, range(20))) == ["1"] * 20
+    wait_until(lambda: connections() == 0, "the workers without the job have no connection")
 
 
 @pytest.mark.slow

@@ -32,6 +32,9 @@ await other.ask("size", none, { service: none, tags: none, nodes: none, timeout:
 await using members = new MemoryCluster();
 export const queued: number = (await members.connect("web-1", { tags: none, services: { web: 80 } })).queued + pages.hits;
 
+await members.crash("web-1");
+await other.closeJobs();
+
 export const untyped: number = await cluster.cache("untyped", new Map()).get("1", () => 1);
 export const optional: Cache<string | undefined> = cluster.cache("optional", new Map<string, string | undefined>());
 export const nullable = await cluster.cache("nullable", new Map<string, string | null>()).get("1", () => null);

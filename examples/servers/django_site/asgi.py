@@ -14,6 +14,7 @@ os.environ.setdefault("DJANGO_SETTINGS_MODULE", "shop.settings")
 django_application = get_asgi_application()
 
 # These modules need the models, which Django has only just loaded.
+from shop.answers import count_pages  # type: ignore[import]  # noqa: E402
 from shop.caches import cluster  # type: ignore[import]  # noqa: E402
 from shop.jobs import consume  # type: ignore[import]  # noqa: E402
 
@@ -28,6 +29,7 @@ async def application(scope: Message, receive: Callable[[], Awaitable[Message]],
     await receive()  # lifespan.startup
     async with cluster:
         cluster.job("consumer", consume)
+        cluster.answer("page-count", count_pages)
         await send({"type": "lifespan.startup.complete"})
         await receive()  # lifespan.shutdown
     await send({"type": "lifespan.shutdown.complete"})

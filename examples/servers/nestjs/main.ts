@@ -25,7 +25,7 @@ class ClusterService implements OnModuleInit, OnApplicationBootstrap, BeforeAppl
     });
   }
 
-  /** Stops the job before other modules close their databases in onApplicationShutdown. */
+  /** Stops the job before the port closes, and before other modules close their databases in onApplicationShutdown. */
   async beforeApplicationShutdown() {
     await this.job?.close();
   }
