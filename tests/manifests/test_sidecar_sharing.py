@@ -130,7 +130,7 @@ def key_references(objects):
 @pytest.mark.parametrize("component, prefix", [("app-sidecar", "shop-"), ("sidecar", "")])
 def test_every_kind_of_pod_reads_the_key_s_secret_before_that_of_the_other_variables(tmp_path, component, prefix):
     """A key among the other variables wins, so a Secret that a Helm release has left behind cannot replace it."""
-    components = [SIDECAR_COMPONENT.replace("app-sidecar", name) for name in (component, "sidecar-encryption")]
+    components = [SIDECAR_COMPONENT.replace("app-sidecar", component)]
     resources = ["deployment.yaml", "serf.yaml"] if component == "app-sidecar" else ["deployment.yaml"]
     objects = built(write_application(tmp_path / "shop", "shop", of_every_kind("shop"), components=components,
                                       resources=resources))
