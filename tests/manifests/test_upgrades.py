@@ -17,19 +17,14 @@ from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b5961f4", "20f2eb7", "a4d1bbc", "884c1b2",
-            "48fa0e0", "c7011ec", "ffb15b1", "de4d365", "c56f87c", "f08cd294", "58ec1634")
+            "48fa0e0", "c7011ec", "ffb15b1", "de4d365", "c56f87c", "f08cd294", "58ec1634", "03caba6a")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
                        r"StatefulSet/[^/]+/spec/(serviceName|podManagementPolicy|volumeClaimTemplates/\d+/(metadata|spec)/.*)|"
                        r"Service/[^/]+/spec/clusterIP|(Cluster)?RoleBinding/[^/]+/roleRef/.*|Secret/[^/]+/type")
 # The fields whose paths contain one of these have been corrected or removed since the last release.
-CORRECTED = ("/SerfFinding/expr",  # cron jobs have an alert of their own
-             "/terminationGracePeriodSeconds",  # jobs have a minute to stop
-             "/env/SERF_AGENT_KEYRING_FILE/", "/volumes/keyring/", "/volumeMounts/keyring/",  # the copy is in /dev/shm
-             "/volumes/run/", "/volumeMounts/run/", "/env/SERF_AGENT_RPC_ADDR/", "/rotate/command/5",  # as is the socket
-             "/initContainers/serf/env/SERF_AGENT_TAG_DC/",  # SERF_ONLY_TAGS clears it
-             "/envFrom/2/secretRef/name", "/data/SERF_KEY_SECRET")  # the sidecar's key has a Secret of its own
+CORRECTED = ()
 
 
 @pytest.fixture(scope="module")
