@@ -78,6 +78,16 @@ def test_the_chart_s_job_takes_pod_fields_but_none_of_the_application_s_mounts(t
     assert pod["imagePullSecrets"] == [{"name": "pull"}] and "volumeMounts" not in pod["initContainers"][0]
 
 
+@pytest.mark.parametrize("shared, own, names", [
+    ([{"name": "team"}], None, ["team"]), (["team"], [{"name": "own"}, {"name": "team"}], ["own", "team"]), ("", None, [])])
+def test_the_chart_s_job_has_the_global_pull_secrets_beside_its_own(tmp_path: Path, shared: Any, own: Any, names: list[str]) -> None:
+    chart = rotating_chart(tmp_path)
+    chart.values["global"] = {"imagePullSecrets": shared}
+    chart.values["cserf-sidecar"]["encryption"]["rotation"]["pod"] = {"imagePullSecrets": own}
+    pod = pod_of(only(chart.objects(), "CronJob"))["spec"]
+    assert pod.get("imagePullSecrets", []) == [{"name": name} for name in names]
+
+
 def test_the_chart_s_cron_jobs_have_valid_and_distinct_names_for_the_longest_releases(tmp_path: Path) -> None:
     _, *arguments = rotating_chart(tmp_path).arguments()
     names = {only(parse(must("helm", "template", "a" * 52 + last, *arguments)), "CronJob")["metadata"]["name"] for last in "12"}

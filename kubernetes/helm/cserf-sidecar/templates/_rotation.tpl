@@ -15,6 +15,10 @@ If a Job fails or is interrupted, the next one resumes the rotation. */}}
 {{- $pod := include "cserf-sidecar.rotationPod" (list . $rotation $key) | fromYaml }}
 {{- $_ := set $pod "serviceAccountName" $name }}
 {{- include "cserf-sidecar.mergePatch" (list $pod ($rotation.pod | default dict)) }}
+{{- range (.Values.global).imagePullSecrets | default list }}
+{{- $secret := kindIs "map" . | ternary . (dict "name" .) }}
+{{- $_ := set $pod "imagePullSecrets" (append ($pod.imagePullSecrets | default list) $secret | uniq) }}
+{{- end }}
 {{- $start := toDate "2006-01-02" "2000-01-01" }}
 {{- $end := $start | mustDateModify $rotation.settle | mustDateModify $rotation.wait }}
 ---
