@@ -92,6 +92,13 @@ def setting_of(objects):
     return variables.get("SERF_AGENT_ENCRYPTION")
 
 
+def check_asks_for_the_running_key(refusal, name):
+    """Users paste the command in a refusal, so it must not generate a key."""
+    command, = re.findall(r"kubectl .*create secret .*", refusal)
+    assert re.fullmatch(rf"kubectl --namespace \S+ create secret generic {name} --from-literal=\S*=\W*KEY\W*", command)
+    assert "serf keys -list" in refusal
+
+
 @pytest.mark.parametrize("helm", HELMS)
 def test_a_new_cluster_gets_a_key_that_is_never_generated_again(release, helm):
     release.helm = helm
@@ -192,7 +199,9 @@ def test_an_upgrade_keeps_the_running_secret_through_a_change_of_kind(server, tm
 
 @pytest.mark.parametrize("values, reason", [("settings.retry_join=old-members", "seed nodes"), (OWN_SOURCE, "might contain")])
 def test_no_key_is_generated_for_pods_that_might_need_another(release, values, reason):
-    assert reason in release.refusal(values)
+    refusal = release.refusal(values)
+    assert reason in refusal
+    check_asks_for_the_running_key(refusal, DEFAULT_SECRETS[release.kind])
 
 
 def test_pods_with_seed_nodes_use_the_default_secret_once_it_exists(release):
@@ -246,7 +255,16 @@ def test_another_release_of_a_cluster_without_a_generated_key_has_to_choose(libr
 def test_a_lost_secret_is_not_replaced_with_a_new_key(library):
     library.deploy()
     library.server.running = [item for item in library.server.running if item["kind"] != "Secret"]
-    assert "serf keys -list" in library.refusal()
+    refusal = library.refusal()
+    assert "exec service/serf-sidecar-shop-members -c serf -- serf keys -list" in refusal
+    check_asks_for_the_running_key(refusal, DEFAULT_SECRETS["library"])
+
+
+def test_the_lost_secret_of_a_shared_cluster_is_restored_from_the_release_that_runs(library):
+    library.deploy()
+    library.server.running = [item for item in library.server.running if item["kind"] != "Secret"]
+    library.name = "worker"
+    assert "exec service/serf-sidecar-shop-members " in library.refusal("cluster=shop")
 
 
 def test_the_user_s_secret_replaces_the_generated_one_only_with_the_same_key(library):

@@ -97,8 +97,18 @@ upgrade or rollback restores a key that has been rotated, and the cluster's rele
 {{- $hasSeeds := or $settings.retry_join $settings.start_join $settings.discover (regexMatch "SERF_AGENT_(RETRY|START)_JOIN" (toJson $values.extraEnv)) }}
 {{- $reason := and $hasSeeds "the pods have seed nodes, which might belong to a running cluster" }}
 {{- if $key.hasMissingSource }}{{ $reason = "a source in cserf-sidecar.extraEnvFrom does not exist yet, and might contain one" }}{{ end }}
-{{- if contains (printf "\"cserf/key-secret\":%q" $key.secret) (toJson $services) }}{{ $reason = "pods with a new key could not join the running ones" }}{{ end }}
-{{- with $reason }}{{ fail (printf "no key is generated, because %s.\n%s" . (include "cserf-sidecar.notes" $)) }}{{ end }}
+{{- /* Users paste the command in a refusal, so it must not generate a key. */}}
+{{- $kubectl := printf "kubectl --namespace %s" .Release.Namespace }}
+{{- $create := printf "%s create secret generic %s --from-literal=SERF_AGENT_ENCRYPT_KEY=KEY" $kubectl $key.secret }}
+{{- range $services.items }}
+{{- if eq (dig "metadata" "annotations" "cserf/key-secret" "" .) $key.secret }}
+{{- $list := printf "%s exec service/%s -c serf -- serf keys -list" $kubectl .metadata.name }}
+{{- fail (printf "the Secret %s is missing, and pods with a new key could not join the running ones. List their key, and restore it:\n  %s\n  %s\nIf there are several keys, separate them by commas. Only if no pod runs, use a new key from `openssl rand -base64 32`." $key.secret $list $create) }}
+{{- end }}
+{{- end }}
+{{- with $reason }}
+{{- fail (printf "no key is generated, because %s. Store the key that `serf keys -list` shows on a running member:\n  %s\nFor a new cluster, use a key from `openssl rand -base64 32`. If the cluster runs without a key, set cserf-sidecar.settings.encryption=disabled." . $create) }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Secret
