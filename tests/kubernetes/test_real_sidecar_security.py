@@ -322,6 +322,7 @@ def test_the_policy_for_gossip_joins_isolated_pods_and_changes_nothing_else(name
     assert open_paths(namespace) == paths and alive_members(namespace) == 1
 
     route(tmp_path, SERVER, allowed=OWN_POLICIES[own]["policyTypes"]).deploy(namespace)
+    namespace.wait_rolled_out(WORKLOAD)
     policies.enforce(namespace)
     wait_alive_members(namespace, REPLICAS)
     pod = min(namespace.wait_one_cluster())
@@ -329,3 +330,44 @@ def test_the_policy_for_gossip_joins_isolated_pods_and_changes_nothing_else(name
     namespace.serf(pod, "event", "allowed")
     wait_received(namespace, "allowed")
     assert open_paths(namespace) == paths
+
+
+SCHEDULER = container(f"{SERVE}exec serf run scheduler -- sh -c 'echo job started; trap \"echo job stopped; exit\" TERM; "
+                      "sleep 9999 & wait'")
+ANSWERS_S, SILENCE_S, PROBE_S = 30, 180, 10  # A lone agent stops its jobs if the API server answers, and then falls silent.
+
+
+def history_of_the_job(namespace):
+    pod, = namespace.pods()
+    return re.findall(r"(?m)^job (\w+)$", namespace.kubectl("logs", pod, "--container=shop").stdout)
+
+
+def reaches_the_api_server(namespace):
+    pod, = namespace.pods()
+    return namespace.must("exec", pod, "--container=shop", "--", "sh", "-c",
+                          "nc -w 3 $KUBERNETES_SERVICE_HOST 443 </dev/null >/dev/null; echo $?") == "0\n"
+
+
+@pytest.mark.slow
+def test_the_job_of_a_single_replica_goes_on_when_the_egress_policy_is_turned_on(namespaces, kubernetes, tmp_path, request):
+    """The policy takes effect only after the new pod has started, as on k3s. Both routes share the long wait."""
+    routes = {namespaces(f"egress-{route.__name__.lower()}", selector=PODS): route for route in (Kustomize, LibraryChart)}
+
+    def deploy(**options):
+        for namespace, route in routes.items():
+            route(tmp_path, SCHEDULER, replicas=1, **options).deploy(namespace)
+        for namespace in routes:
+            namespace.wait_rolled_out(WORKLOAD)
+
+    deploy()
+    for namespace in routes:
+        wait_until(lambda namespace=namespace: history_of_the_job(namespace), "the job starts", timeout_after(JOIN_RETRY_S))
+        assert reaches_the_api_server(namespace)
+    time.sleep(ANSWERS_S + 2 * PROBE_S)
+
+    deploy(allowed=["Egress"])
+    request.addfinalizer(lambda: policies.lift(kubernetes))
+    policies.enforce(*routes)
+    time.sleep(SILENCE_S + 3 * PROBE_S)
+    assert not any(map(reaches_the_api_server, routes))
+    assert list(map(history_of_the_job, routes)) == [["started"], ["started"]]

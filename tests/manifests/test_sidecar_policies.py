@@ -1,14 +1,16 @@
 """The NetworkPolicies for a sidecar's gossip. tests/kubernetes/test_real_sidecar_security.py enforces them."""
 
 import json
+import tempfile
+from pathlib import Path
 
 import pytest
 
 from chart import HELMS, rendered
-from kube_objects import members_policy
-from manifests import must, parse, problems, require_tools
+from kube_objects import members_policy, workload
+from manifests import must, parse, pod_of, problems, require_tools
 from manual import code_block, sections
-from sidecar import example_text
+from sidecar import SIDECAR_COMPONENT, example_text, user_workload, write_application
 from sidecar_routes import POLICIES, ROUTES, Kustomize, LibraryChart
 
 CONTAINER = {"name": "shop", "image": "shop"}
@@ -41,6 +43,43 @@ def test_pods_are_isolated_only_in_the_directions_that_were_asked_for(tmp_path, 
     assert policies_of(route(tmp_path, allowed=allowed).objects()) == expected(allowed)
 
 
+def pod_template(objects):
+    return pod_of(workload(objects))
+
+
+@pytest.mark.parametrize("route", [Kustomize, LibraryChart])
+def test_only_the_egress_policy_restarts_the_pods(tmp_path, route):
+    """An agent that has reached the API server takes a policy that then blocks it for a node that is cut off."""
+    before, ingress, egress = (pod_template(route(tmp_path, allowed=allowed).objects())
+                               for allowed in ((), ("Ingress",), ("Egress",)))
+    assert ingress == before != egress
+
+
+def test_the_egress_component_restarts_only_its_own_application(tmp_path):
+    def templates(*components):
+        directory = Path(tempfile.mkdtemp(dir=tmp_path))
+        write_application(directory / "blog", "blog", [user_workload("Deployment", "blog")])
+        write_application(directory / "shop", "shop", [user_workload(kind) for kind in ("StatefulSet", "DaemonSet")],
+                          components=[SIDECAR_COMPONENT, *components])
+        (directory / "kustomization.yaml").write_text("resources: [blog, shop]\nnamePrefix: live-\n", "utf-8")
+        return {item["kind"]: pod_of(item) for item in parse(must("kubectl", "kustomize", directory)) if pod_of(item)}
+    before, after = templates(), templates(SIDECAR_COMPONENT.replace("app-sidecar", "sidecar-allow-egress"))
+    assert {kind for kind in before if before[kind] != after[kind]} == {"StatefulSet", "DaemonSet"}
+
+
+def test_a_release_restarts_its_pods_when_its_egress_policy_selects_others(tmp_path):
+    chart = LibraryChart(tmp_path, allowed=("Egress",))
+    all_pods = pod_template(chart.objects())
+    chart.values["cserf-sidecar"]["networkPolicy"]["matchLabels"] = {"app": "worker"}
+    assert pod_template(chart.objects()) != all_pods
+
+
+@pytest.mark.parametrize("policy, restarts", [({"enabled": False}, True), ({"apiServerPorts": [8443]}, True),
+                                              ({"egress": [{"ports": [{"port": 5432}]}]}, False)])
+def test_the_serf_chart_restarts_its_pods_when_its_policy_may_begin_to_block_the_api_server(tmp_path, policy, restarts):
+    assert (pod_template(rendered(tmp_path, {"networkPolicy": policy})) != pod_template(rendered(tmp_path, {}))) == restarts
+
+
 def test_the_policies_follow_a_prefix_and_a_namespace(tmp_path):
     base = Kustomize(tmp_path, allowed=("Ingress", "Egress")).path.relative_to(tmp_path)
     (tmp_path / "kustomization.yaml").write_text(
@@ -58,10 +97,10 @@ def test_a_release_can_limit_the_policies_to_its_own_pods_and_still_admit_the_wh
     assert policies_of(chart.objects(helm)) == expected(cluster="24", app="shop")
 
 
-def test_the_manual_s_rule_for_the_api_server_opens_one_address_to_the_cluster_s_pods():
+def test_the_manual_s_rule_for_the_api_server_opens_its_subnet_to_the_cluster_s_pods():
     objects = parse(code_block("sidecar.md", "kind: NetworkPolicy"))
     assert policies_of(objects) == {
-        "Egress": ({"cserf/cluster": "shop"}, [([{"ipBlock": {"cidr": "192.0.2.10/32"}}], {("TCP", 6443)})])}
+        "Egress": ({"cserf/cluster": "shop"}, [([{"ipBlock": {"cidr": "192.0.2.0/24"}}], {("TCP", 6443)})])}
 
 
 @pytest.mark.parametrize("values, is_open", [

@@ -36,7 +36,8 @@ class Route:
     the directions in which a policy allows gossip. Each route can return its `objects`, and `deploy` them to a real namespace.
     `add_rotation` adds the CronJob, with short waits, on the two routes that have one."""
 
-    def __init__(self, directory, container=None, key=None, settings=(), allowed=()):
+    def __init__(self, directory, container=None, key=None, settings=(), allowed=(), replicas=REPLICAS):
+        self.replicas = replicas
         self.directory = Path(tempfile.mkdtemp(dir=directory))
         settings = dict(settings) if key else {**dict(settings), "encryption": "disabled"}
         self.write(container or {"name": "shop", "image": "shop"}, key, settings, allowed)
@@ -45,7 +46,7 @@ class Route:
 class Kustomize(Route):
     def write(self, container, key, settings, allowed):
         item = shop_deployment()
-        item["spec"]["replicas"] = REPLICAS
+        item["spec"]["replicas"] = self.replicas
         pod_of(item)["spec"]["containers"] = [container]
         components = [SIDECAR_COMPONENT] + [KEYRING_COMPONENT] * (key == KEYRING)
         components += [f"cserf/kubernetes/components/{POLICIES[direction][0]}" for direction in allowed]
@@ -101,7 +102,7 @@ class LibraryChart(Chart):
     def write(self, container, key, settings, allowed):
         self.path = application_chart(self.directory)
         template = self.path / "templates/deployment.yaml"
-        replace_in(template, "\nspec:\n", f"\nspec:\n  replicas: {REPLICAS}\n")
+        replace_in(template, "\nspec:\n", f"\nspec:\n  replicas: {self.replicas}\n")
         volumes = '      volumes:\n        {{- include "cserf-sidecar.volumes" . | nindent 8 }}\n' if key == KEYRING else ""
         replace_in(template, "{name: shop, image: shop}\n", f"{json.dumps(container)}\n{volumes}")
         self.values = {None: {"cserf-sidecar": {}}, VARIABLE: example_values("own-key"),
@@ -119,7 +120,7 @@ class ThirdPartyChart(Chart):
 
     def write(self, container, key, settings, allowed):
         self.path = third_party_chart(self.directory, container)
-        replace_in(self.path / "templates/deployment.yaml", "replicas: 2", f"replicas: {REPLICAS}")
+        replace_in(self.path / "templates/deployment.yaml", "replicas: 2", f"replicas: {self.replicas}")
         replace_in(self.path / "templates/deployment.yaml", "\n    spec:\n", "\n    spec:\n      hostname: shop\n")
         self.values = example("third-party/helm/values.yaml")
         agent, = self.values["extraInitContainers"]

@@ -7,6 +7,12 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - networkpolicy.yaml
+# Nothing reads this variable. It changes the hash in the ConfigMap's name, which restarts the pods. An agent that has
+# reached the API server would otherwise take this policy for a node that is cut off, and stop its jobs.
+patches:
+  - target: {kind: ConfigMap, name: .*serf-sidecar-defaults}
+    patch: |
+      - {op: add, path: /data/CSERF_EGRESS_POLICY, value: "true"}
 replacements:
   - source: {kind: SerfCluster, fieldPath: metadata.name}
     targets:

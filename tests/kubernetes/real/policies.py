@@ -25,14 +25,16 @@ def _matches(rule, direction, pods):
     return [f"{peer} {port}" for peer in peers for port in ports]
 
 
-def _chain(direction, policies, pods):
+def _chain(direction, namespaces):
+    """`namespaces` has the policies and the pods of each one."""
     _, own_address, _ = DIRECTIONS[direction]
     lines = ["type filter hook forward priority 0", "ct state established,related accept"]
-    for address, labels in pods.items():
-        isolating = [policy for policy in policies
-                     if direction in policy["policyTypes"] and selects(policy["podSelector"], labels)]
-        rules = [rule for policy in isolating for rule in policy.get(direction.lower(), [])] if isolating else [{}]
-        lines += [f"{own_address} {address} {match} accept" for rule in rules for match in _matches(rule, direction, pods)]
+    for policies, pods in namespaces:
+        for address, labels in pods.items():
+            isolating = [policy for policy in policies
+                         if direction in policy["policyTypes"] and selects(policy["podSelector"], labels)]
+            rules = [rule for policy in isolating for rule in policy.get(direction.lower(), [])] if isolating else [{}]
+            lines += [f"{own_address} {address} {match} accept" for rule in rules for match in _matches(rule, direction, pods)]
     return "\n".join([f"chain {direction}_rules {{", *lines, f"{own_address} {POD_NETWORK} drop", "}\n"])
 
 
@@ -43,12 +45,17 @@ def _load(cluster, rules):
         cluster.run_on(node, "nft", "--file", path)
 
 
-def enforce(namespace):
+def _policies_and_pods(namespace):
+    return ([item["spec"] for item in namespace.get("networkpolicies")["items"]],
+            {pod["status"]["podIP"]: pod["metadata"].get("labels", {}) for pod in namespace.get("pods")["items"]
+             if "podIP" in pod["status"]})
+
+
+def enforce(*namespaces):
     """Applies the policies as the API server has them now. Pods that start later, or in another namespace, are cut off."""
-    policies = [item["spec"] for item in namespace.get("networkpolicies")["items"]]
-    pods = {pod["status"]["podIP"]: pod["metadata"].get("labels", {}) for pod in namespace.get("pods")["items"]}
-    chains = "".join(_chain(direction, policies, pods) for direction in DIRECTIONS)
-    _load(namespace.cluster, f"{EMPTY_TABLE}table ip policies {{\n{chains}}}\n")
+    contents = list(map(_policies_and_pods, namespaces))
+    chains = "".join(_chain(direction, contents) for direction in DIRECTIONS)
+    _load(namespaces[0].cluster, f"{EMPTY_TABLE}table ip policies {{\n{chains}}}\n")
 
 
 def lift(cluster):
