@@ -1,5 +1,5 @@
 # Publishes a release when a version tag, such as v1.2.3, is pushed. `make dist` builds everything, and fails if the tag
-# is not the version in meson.build. The image goes to ghcr.io/OWNER/REPOSITORY, and the files to a GitHub release.
+# is not the version in meson.build. The image and the charts go to ghcr.io/OWNER, and the files to a GitHub release.
 name: release
 
 on:
@@ -8,7 +8,7 @@ on:
 
 permissions:
   contents: write # to create the release
-  packages: write # to push the image
+  packages: write # to push the image and the charts
 
 jobs:
   release:
@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
 
       - name: Name the image
-        run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
+        run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/cserf:${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
 
       # Debian's Node.js is too old, so the container gets this one. It needs libatomic1.
       - uses: actions/setup-node@v7
@@ -41,7 +41,8 @@ jobs:
               cp -R /checkout /cserf
               cd /cserf
               make dist
-              cp -R dist /checkout/'
+              cp -R dist /checkout/
+              chown -R --reference=/checkout /checkout/dist'
 
       # The image comes first, so that published manifests never refer to a missing image.
       - name: Upload
@@ -49,6 +50,6 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: |
           skopeo login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE%%/*}" <<<"$GH_TOKEN"
-          skopeo copy --all "oci-archive:dist/release/cserf-image-${IMAGE##*:}.oci.tar" "docker://$IMAGE"
+          tools/publish "${IMAGE%/*}" "dist/release/cserf-image-${IMAGE##*:}.oci.tar"
           gh release create "$GITHUB_REF_NAME" --verify-tag --title "cserf ${IMAGE##*:}" \
             --notes-file dist/release-notes.md dist/release/*

@@ -16,7 +16,7 @@ spec:
       annotations:
         cserf/services: web=http://127.0.0.1:8080/ready
     spec:
-      # The default. It covers the preStop hook (5 s), a running task of up to 20 s, and the agent's leave.
+      # The default. See "Readiness and termination" in docs/sidecar.md.
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         - maxSkew: 1
@@ -29,7 +29,7 @@ spec:
       containers:
         - name: webapp
           image: cserf-webapp:tutorial
-          imagePullPolicy: Never
+          imagePullPolicy: IfNotPresent
           ports:
             - {name: http, containerPort: 8080}
           readinessProbe:

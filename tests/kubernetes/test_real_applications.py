@@ -246,6 +246,8 @@ def follow_tutorial(reader, kubernetes):
     link stands in for pausing its container."""
     outputs = {}
     for command in reader.commands:
+        if "registry.example" in command:  # test_real_publishing.py takes that route.
+            continue
         if command.startswith(("docker build ", "kind ")):
             assert all((REPOSITORY / path).exists() for path in re.findall(r"\S+/\S+", command)), command
         elif command.startswith("docker "):

@@ -1,4 +1,4 @@
-"""What installs cserf without this tree: one file for kubectl, and the packed chart."""
+"""What installs cserf without this tree: one file for kubectl, the packed charts, and the archive for kustomize."""
 
 import shutil
 import subprocess
@@ -11,7 +11,8 @@ from containers import version
 from kube_objects import agent_of
 from manifest_rules import check_spread
 from manifests import DIRECTORY, containers_of, must, parse, problems, require_tools, tool
-from sidecar import LIBRARY_CHOICE, application_chart
+from sidecar import LIBRARY_CHOICE, SIDECAR_COMPONENT, application_chart, user_workload, write_application
+from sidecar_routes import ROTATION_COMPONENT
 
 IMAGE = "registry.example:5000/team/cserf:9.1"
 DIGEST = f"sha256:{'0123456789abcdef' * 4}"
@@ -81,6 +82,18 @@ def test_the_packaged_library_chart_carries_the_image_s_name(tree, image):
     assert agent_of(parse(must("helm", "template", "my", chart, LIBRARY_CHOICE)))["image"] == image
     done = tool("helm", "template", "my", chart, LIBRARY_CHOICE, "--set=cserf-sidecar.image.tag=9.9")
     assert ("would be ignored" in done.stderr) == (image == BY_DIGEST)
+
+
+@pytest.mark.parametrize("image", [IMAGE, BY_DIGEST])
+def test_the_archive_for_kustomize_names_the_image_in_every_pod(tree, image):
+    assert build(tree, "kustomize", image).returncode == 0
+    shop = write_application(tree / "shop", "shop", [user_workload("Deployment")],
+                             components=[SIDECAR_COMPONENT, ROTATION_COMPONENT])
+    (shop / "cserf").unlink()
+    subprocess.run(["tar", "-xzf", tree / f"dist/cserf-kustomize-{version()}.tar.gz", "-C", shop], check=True)
+    assert images(parse(must("kubectl", "kustomize", shop))) == {"shop", image}
+    assert images(parse(must("kubectl", "kustomize", shop / "cserf/kubernetes/overlays/encrypted"))) == {image}
+    assert "PodMonitor" in must("kubectl", "kustomize", shop / "cserf/kubernetes/sidecar-monitoring")
 
 
 def test_what_can_t_be_built_is_named(tree):

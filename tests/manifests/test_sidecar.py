@@ -91,6 +91,7 @@ def test_patches_of_the_cluster_label_make_a_separate_cluster(tmp_path):
 def test_the_manual_adds_the_sidecar_with_at_most_ten_lines_of_the_example(heading, directory):
     added = []
     for form, name, text in re.findall(r"(?s)```(\w+)\n# (\S+)\n(.*?)```", sections("sidecar.md")[heading]):
+        text = text.replace("oci://registry.example/team", "file://../cserf/kubernetes/helm/cserf-sidecar")
         shown = [line[1:] if form == "diff" else line for line in text.splitlines()]
         assert [line for line in example_text(f"sidecar/{directory}/{name}").splitlines() if line in shown] == shown
         added += [line for line in text.splitlines() if form == "yaml" or line.startswith("+")]

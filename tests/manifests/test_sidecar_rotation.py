@@ -79,8 +79,9 @@ def test_the_chart_s_job_takes_pod_fields_but_none_of_the_application_s_mounts(t
 
 
 @pytest.mark.parametrize("shared, own, names", [
-    ([{"name": "team"}], None, ["team"]), (["team"], [{"name": "own"}, {"name": "team"}], ["own", "team"]), ("", None, [])])
-def test_the_chart_s_job_has_the_global_pull_secrets_beside_its_own(tmp_path: Path, shared: Any, own: Any, names: list[str]) -> None:
+    ([{"name": "team"}], None, ["team"]), ("", None, []),
+    (["both", "team"], [{"name": "own"}, {"name": "both"}], ["own", "both", "team"])])
+def test_the_chart_s_job_also_has_the_global_pull_secrets(tmp_path: Path, shared: Any, own: Any, names: list[str]) -> None:
     chart = rotating_chart(tmp_path)
     chart.values["global"] = {"imagePullSecrets": shared}
     chart.values["cserf-sidecar"]["encryption"]["rotation"]["pod"] = {"imagePullSecrets": own}

@@ -12,7 +12,8 @@ import yaml
 from agents import OURS, REPOSITORY, environment
 from containers import version
 from kube_objects import agent_of
-from manifests import DIRECTORY, TOOLS, must, parse, require_tools
+from manifests import DIRECTORY, TOOLS, containers_of, must, parse, require_tools
+from manual import code_block
 
 PAGES = ("docs/kubernetes.md", "docs/sidecar.md", "docs/encryption.md", "docs/from-serf.md", "kubernetes/README.md",
          "kubernetes/helm/serf/README.md", "examples/agents/README.md", "examples/sidecar/README.md",
@@ -26,7 +27,7 @@ COMMANDS = list(dict.fromkeys(line.removeprefix("$ ") for line in LINES))
 WITHOUT_CLUSTER = re.compile(r"kubectl kustomize |helm (?:lint|template) |make (?:manifests|chart) |(?:SERF_\w+=.* )?serf agent |"
                              r"serf keygen|openssl rand |(?:cat|chmod 600) keyring.json$")
 # These need a cluster, a registry, a running agent or root, or are stages of tools/run-tests.
-OTHERS = re.compile(r"kubectl |helm |kind |docker |podman |ctr |curl |sudo |(?:\./)?serf |make image$|"
+OTHERS = re.compile(r"kubectl |helm |kind |docker |podman |ctr |curl |sudo |(?:\./)?serf |make image$|make publish |"
                     r"echo .* \| sudo |tools/install-kubernetes-tools$")
 
 
@@ -141,3 +142,12 @@ def test_the_tutorial_quotes_the_application():
     source = [line.strip() for line in (REPOSITORY / "examples/webapp/app.py").read_text("utf-8").splitlines()]
     quotes = re.findall(r"(?s)```python\n(.*?)```", (REPOSITORY / "docs/tutorial.md").read_text("utf-8"))
     assert quotes and all(line.strip() in source for quote in quotes for line in quote.splitlines())
+
+
+def test_the_tutorial_names_the_registry_for_every_image(directory):
+    path = shutil.copytree(REPOSITORY / "examples/webapp", directory / "examples/webapp")
+    with open(path / "kustomization.yaml", "a", encoding="utf-8") as file:
+        file.write(code_block("tutorial.md", "newName"))
+    containers = [container for _, container in containers_of(parse(must("kubectl", "kustomize", path)))]
+    assert {(each["image"].rpartition("/")[0], each.get("imagePullPolicy", "IfNotPresent")) for each in containers} == {
+        ("registry.example/team", "IfNotPresent")}

@@ -5,15 +5,15 @@ import io
 import json
 import os
 import re
-import shutil
 import subprocess
 import tarfile
 
 import pytest
 import yaml
 
-from agents import REPOSITORY, wait_until
+from agents import REPOSITORY
 from hardening import check_hardened
+from registry import PASSWORD, USER, Registry, require_registry
 from testrunner.artifacts import DIST_IMAGE
 
 pytestmark = pytest.mark.artifact("dist")
@@ -45,7 +45,7 @@ def test_a_release_has_every_file_and_its_checksum():
                 *(f"serf-linux-{architecture}.debug" for architecture in EMULATORS), "licenses.tar.gz", "SOURCES.txt",
                 *(f"cserf-linux-{architecture}.tar.gz" for architecture in EMULATORS),
                 *(f"{name}_{VERSION}_{machine}.deb" for name in PACKAGES),
-                f"cserf-{VERSION}-py3-none-any.whl", f"cserf-{VERSION}.tgz"}
+                f"cserf-{VERSION}-py3-none-any.whl", f"cserf-{VERSION}.tgz", f"cserf-kustomize-{VERSION}.tar.gz"}
     assert set(os.listdir(RELEASE)) == {*expected, "SHA256SUMS"}
     assert set(output_of("sha256sum", "--check", "SHA256SUMS", cwd=RELEASE).splitlines()) == {f"{name}: OK" for name in expected}
 
@@ -92,6 +92,7 @@ def test_the_image_has_the_published_binary_for_each_platform():
             assert (image["os"], image["architecture"]) == ("linux", architecture)
             assert (image["config"]["Entrypoint"], image["config"]["User"]) == (["/app/boot"], "7946:7946")
             assert image["config"]["Labels"]["org.opencontainers.image.version"] == VERSION
+            assert image["config"]["Labels"]["cserf.source"].endswith(" linux/amd64 linux/arm64")
             files = {}
             for layer in manifest["layers"]:
                 with tarfile.open(fileobj=io.BytesIO(blob(layer))) as content:
@@ -119,36 +120,23 @@ def test_the_notes_name_the_image_and_only_this_version():
 
 @pytest.fixture
 def registry(private_network, tmp_path):
-    """Returns the address of an empty registry, and an environment in which skopeo accepts its lack of TLS."""
-    if not shutil.which("docker-registry") or not shutil.which("skopeo"):
-        pytest.skip("docker-registry or skopeo is not installed: tools/install-packages image-test")
-    address = "127.0.0.1:5000"
-    (tmp_path / "registry.yml").write_text(json.dumps(
-        {"version": "0.1", "storage": {"filesystem": {"rootdirectory": str(tmp_path)}}, "http": {"addr": address}}), "utf-8")
-    settings = tmp_path / ".config/containers/registries.conf"
-    settings.parent.mkdir(parents=True)
-    settings.write_text(f'[[registry]]\nlocation = "{address}"\ninsecure = true\n', "utf-8")
-    log = tmp_path / "registry.log"
-    with open(log, "wb") as output, subprocess.Popen(["docker-registry", "serve", tmp_path / "registry.yml"], stdout=output,
-                                                     stderr=output) as server:
-        try:
-            wait_until(lambda: ("listening on" in log.read_text("utf-8"), log.read_text("utf-8")), "the registry listens")
-            yield address, {**os.environ, "HOME": str(tmp_path), "REGISTRY_AUTH_FILE": f"{tmp_path}/auth.json"}
-        finally:
-            server.kill()
+    require_registry()
+    with Registry(tmp_path / "registry", has_tls=True).running() as started:
+        yield started
 
 
-def test_the_workflow_pushes_both_platforms_and_uploads_every_file(registry, tmp_path):
-    address, environment = registry
-    image = f"{address}/team/cserf:{VERSION}"
+def test_the_workflow_pushes_both_platforms_and_the_charts_and_uploads_every_file(registry, tmp_path):
+    image = f"{registry.name}/cserf:{VERSION}"
     (tmp_path / "gh").write_text(f'#!/bin/sh\nprintf "%s\\n" "$@" >{tmp_path}/arguments\n', "utf-8")
     (tmp_path / "gh").chmod(0o755)
     workflow = yaml.safe_load((REPOSITORY / ".github/workflows/release.yml").read_text("utf-8"))
-    output_of("bash", "-ec", workflow["jobs"]["release"]["steps"][-1]["run"], cwd=REPOSITORY, env={
-        **environment, "PATH": f"{tmp_path}:{os.environ['PATH']}", "IMAGE": image, "GITHUB_REF_NAME": f"v{VERSION}",
-        "GITHUB_ACTOR": "user", "GH_TOKEN": "token"})
+    for _ in range(2):  # A workflow that has failed is run again.
+        output_of("bash", "-ec", workflow["jobs"]["release"]["steps"][-1]["run"], cwd=REPOSITORY, env={
+            **registry.environment, "PATH": f"{tmp_path}:{registry.environment['PATH']}", "IMAGE": image,
+            "GITHUB_REF_NAME": f"v{VERSION}", "GITHUB_ACTOR": USER, "GH_TOKEN": PASSWORD})
 
-    index = json.loads(output_of("skopeo", "inspect", "--raw", f"docker://{image}", env=environment))
+    assert registry.contents().keys() == {"cserf", "serf", "cserf-sidecar"}
+    index = json.loads(registry.must("skopeo", "inspect", "--raw", f"docker://{image}"))
     assert [entry["platform"]["architecture"] for entry in index["manifests"]] == ["amd64", "arm64"]
     arguments = (tmp_path / "arguments").read_text("utf-8").splitlines()
     assert arguments[:3] == ["release", "create", f"v{VERSION}"]

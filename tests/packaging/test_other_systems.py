@@ -13,7 +13,7 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGETS = re.findall(r"(?m)^([a-z-]+):", (ROOT / "Makefile").read_text("utf-8"))
-PORTABLE_TARGETS = ("help", "clean", "format", "manifests", "chart")
+PORTABLE_TARGETS = ("help", "clean", "format", "manifests", "chart", "publish")
 BASIC_PROGRAMS = ("awk", "cat", "dirname", "env", "find", "grep", "gzip", "id", "make", "mkdir", "mv", "rm", "sed", "sh", "stat",
                   "tar", "uname", "wc")
 UBUNTU = 'ID=ubuntu\nID_LIKE=debian\nVERSION_ID="24.04"\n'

@@ -13,9 +13,9 @@ ROOT = Path(__file__).resolve().parents[2]
 STEPS = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text("utf-8"))["jobs"]["release"]["steps"]
 
 
-def test_the_workflow_names_the_image_after_the_repository_and_the_tag(tmp_path):
+def test_the_workflow_names_the_image_after_the_owner_and_the_tag(tmp_path):
     subprocess.run(["bash", "-ec", STEPS[1]["run"]], check=True, env={
-        **os.environ, "GITHUB_REPOSITORY": "Some-Team/CSerf", "GITHUB_REF_NAME": "v1.2.3", "GITHUB_ENV": tmp_path / "variables"})
+        **os.environ, "GITHUB_REPOSITORY_OWNER": "Some-Team", "GITHUB_REF_NAME": "v1.2.3", "GITHUB_ENV": tmp_path / "variables"})
     assert (tmp_path / "variables").read_text("utf-8") == "IMAGE=ghcr.io/some-team/cserf:1.2.3\n"
 
 

@@ -36,9 +36,11 @@ def require():
 
 
 @contextlib.contextmanager
-def running(directory, image_names):
-    """Yields a started cluster whose nodes have these images from podman's storage. Prints the logs if it fails."""
+def running(directory, image_names, **variables):
+    """Yields a started cluster whose nodes have these images from podman's storage, and whose programs get these
+    variables. Prints the logs if it fails."""
     cluster = KubernetesCluster(directory, image_names)
+    cluster.environment.update(variables)
     try:
         cluster.start()
         yield cluster
