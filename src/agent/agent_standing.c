@@ -14,30 +14,30 @@ static bool is_discovering(void *context)
     return readiness_is_discovering(&agent->readiness, &agent->lifecycle, agent->mdns);
 }
 
-static void on_call_done(void *context, const struct http_response *, const char *error)
+static void on_probe_done(void *context, const struct http_response *, const char *error)
 {
-    struct standing_call *call = context;
-    call->pending = nullptr;
+    struct standing_probe *probe = context;
+    probe->pending = nullptr;
     if (!error)
-        standing_watch_call_accepted(&call->standing->watch,
-                                     (size_t)(call - call->standing->calls));
+        standing_watch_probe_accepted(&probe->standing->watch,
+                                      (size_t)(probe - probe->standing->probes));
 }
 
 /* Nothing is sent, so the API server needs no account and no TLS. */
-static void start_call(void *context, size_t number, const struct endpoint *member)
+static void start_probe(void *context, size_t number, const struct endpoint *member)
 {
     struct agent *agent = context;
     struct agent_standing *standing = &agent->standing;
-    struct standing_call *call = &standing->calls[number];
+    struct standing_probe *probe = &standing->probes[number];
     const struct http_call_config config = {
         .host = member ? ADDRESS_TEXT(member) : standing->witness.host,
         .port = member ? member->port : standing->witness.port,
         .timeout = CUT_OFF_ROUND_NS,
         .last_address = member ? nullptr : &standing->witness_address,
     };
-    http_call_cancel(call->pending);
-    call->standing = standing;
-    call->pending = http_call_start(agent->loop, &config, on_call_done, call);
+    http_call_cancel(probe->pending);
+    probe->standing = standing;
+    probe->pending = http_call_start(agent->loop, &config, on_probe_done, probe);
 }
 
 static void write_log(void *context, enum log_level level, const char *text)
@@ -76,7 +76,7 @@ bool agent_standing_start(struct agent *agent, struct buffer *error)
         !agent->config.check_only && kube_server_find(&standing->witness, nullptr, IGNORED_ERROR);
     const struct standing_driver driver = {.context = agent,
                                            .is_discovering = is_discovering,
-                                           .call = has_witness ? start_call : nullptr,
+                                           .probe = has_witness ? start_probe : nullptr,
                                            .log = write_log};
     uint8_t seed[RANDOM_SEED_SIZE];
     if (getrandom(seed, sizeof seed, 0) != sizeof seed)
@@ -92,8 +92,8 @@ void agent_standing_stop(struct agent *agent)
     struct agent_standing *standing = &agent->standing;
     if (!standing->watch.serf)
         return;
-    for (size_t i = 0; i < STANDING_CALLS_MAX; i++)
-        http_call_cancel(standing->calls[i].pending);
+    for (size_t i = 0; i < STANDING_PROBES_MAX; i++)
+        http_call_cancel(standing->probes[i].pending);
     loop_timer_fini(&standing->round);
     *standing = (struct agent_standing){};
 }

@@ -15,10 +15,10 @@ struct agent_standing {
     struct kube_server witness;
     struct endpoint
         witness_address; /* the last that has accepted, which outlasts an outage of DNS */
-    struct standing_call {
+    struct standing_probe {
         struct agent_standing *standing;
         struct http_call *pending; /* or NULL */
-    } calls[STANDING_CALLS_MAX];
+    } probes[STANDING_PROBES_MAX];
 };
 
 /* Needs the node and the lifecycle. Returns false with the reason in `error`. */

@@ -92,7 +92,8 @@ static inline bool standing_has_other_key(struct standing standing)
 #define CUT_OFF_TEXT "this node is cut off from the other nodes and from the Kubernetes API server"
 #define OTHER_KEY_TEXT "other members of this cluster use another encryption key"
 
-/* Returns one of those two if it applies, and otherwise NULL. */
+/* Returns CUT_OFF_TEXT or OTHER_KEY_TEXT if the member may run no jobs for that reason. Returns NULL
+ * for any other standing. */
 const char *standing_trouble(struct standing standing);
 
 /* --- over RPC --- */
@@ -101,11 +102,12 @@ const char *standing_trouble(struct standing standing);
 #define JOBS_HALTED_KEY      "jobs_halted"
 #define JOBS_HALTED_SHUTDOWN "shutdown"
 
-/* Returns the value of that key for a standing with a trouble, and otherwise NULL. */
+/* Returns the value of JOBS_HALTED_KEY for this standing, or NULL if standing_trouble returns NULL. */
 const char *standing_halt_name(struct standing standing);
 
-/* Returns the standing of an agent whose list is in this state, and whose stats have this value for
- * JOBS_HALTED_KEY. Only the reasons that have a trouble are certain, and so is the list state. */
+/* Lets an RPC client reconstruct an agent's standing from its stats, which have the state of its member
+ * list and the value of JOBS_HALTED_KEY. The stats do not tell all reasons apart, so rely on the result
+ * only for standing_trouble and standing_list_state. */
 struct standing standing_from_stats(enum member_list_state list, struct span halted);
 
 #endif

@@ -67,8 +67,11 @@ enum rpc_origin { RPC_UNCHECKED, RPC_FROM_SOCKET, RPC_FROM_LOOPBACK, RPC_FROM_NE
 struct rpc_caller {
     enum rpc_origin origin;
     bool has_user;
-    bool is_unmapped;        /* that is why it has no user */
-    bool is_in_socket_group; /* and the socket is open to that group */
+    /* The kernel has reported the overflow user, which stands for any user outside the agent's user
+     * namespace. `has_user` is then false. */
+    bool is_unmapped;
+    /* The caller belongs to the group that owns the Unix socket, and that group may use the socket. */
+    bool is_in_socket_group;
     bool is_application;
     uid_t user;
     unsigned denied; /* a set of enum rpc_right */

@@ -2,9 +2,9 @@
  * successors start.
  *
  * Gossip alone cannot tell being cut off from being the last survivor. So while a member on another
- * node is in doubt, the agent *calls* a few such members, by opening a TCP connection. If none accepts,
- * it also calls the API server, as a *witness*. In calm times it *tests* the witness, because a network
- * policy may forbid it. The node is cut off in three situations:
+ * node is in doubt, the agent *probes* a few such members, by opening a TCP connection. If none
+ * accepts, it also probes the API server, as a *witness*. In calm times it *tests* the witness, because
+ * a network policy may forbid it. The node is cut off in three situations:
  *
  * 1. Neither those members nor a witness that has passed its tests accept for three rounds. That takes
  *    about five seconds from the cut, and the others wait for more than ten. An outage of the API server
@@ -23,10 +23,10 @@
 
 #include <stddef.h>
 
-#define CUT_OFF_ROUND_NS  (750 * NANOSECONDS_PER_MS) /* also the timeout of a call */
+#define CUT_OFF_ROUND_NS  (750 * NANOSECONDS_PER_MS) /* also the timeout of a probe */
 #define CUT_OFF_RECENT_NS (2 * CUT_OFF_ROUND_NS)
 #define CUT_OFF_LONE_NS   (3 * NANOSECONDS_PER_MINUTE)
-/* Between two calls to the witness from a lone candidate, or from a node that is cut off. */
+/* Between two probes of the witness by a lone candidate, or by a node that is cut off. */
 #define CUT_OFF_WATCH_NS (10 * NANOSECONDS_PER_S)
 
 /* A node that reaches only the witness again waits this long for its peers, which may have taken its
@@ -42,28 +42,34 @@ struct remote_members {
     size_t failed;          /* at any time */
 };
 
-struct cut_off_calls {
+struct cut_off_probes {
     bool members, witness;
 };
 
 /* A zeroed struct is a node that is connected, and has no witness yet. */
 struct cut_off {
     bool is_cut_off;
-    struct cut_off_calls calls;    /* of the current round */
-    struct cut_off_calls accepted; /* the caller sets each when such a call succeeds */
+    struct cut_off_probes probes;   /* of the current round */
+    struct cut_off_probes accepted; /* the caller sets each when such a probe succeeds */
 
-    unsigned failed_tests;   /* in a row */
-    bool has_ever_accepted;  /* the witness */
-    bool has_accepted_alone; /* the witness, since the last healthy member on another node */
-    uint64_t called_at;      /* the witness, or 0 */
-    uint64_t accepting_since, silent_since; /* at most one is not 0 */
+    /* The witness has failed this many tests in a row. */
+    unsigned failed_tests;
+    /* The witness has accepted a probe since the agent started. */
+    bool has_ever_accepted;
+    /* The witness has accepted a probe since this member last had a healthy peer on another node. */
+    bool has_accepted_alone;
+    /* The witness was last probed at this time. It is 0 before the first probe. */
+    uint64_t probed_at;
+    /* The witness has accepted every probe since the first time, or none since the second. The time
+     * that does not apply is 0. */
+    uint64_t accepting_since, silent_since;
 
     uint64_t doubted_at;    /* the last round in which a member was in doubt */
     unsigned silent_rounds; /* in a row, in which nothing has accepted */
     bool had_several_nodes; /* when they began */
 };
 
-/* Ends a round and begins the next, for which the caller must then make `calls`. Call it at least
+/* Ends a round and begins the next, for which the caller must then make `probes`. Call it at least
  * CUT_OFF_ROUND_NS after the last time. */
 void cut_off_next_round(struct cut_off *state, struct remote_members remote, bool is_candidate,
                         uint64_t now);

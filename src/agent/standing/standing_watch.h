@@ -10,17 +10,17 @@
 #include "serf.h"
 
 enum {
-    STANDING_CALLS_MAX = 4, /* at a time; see `call` in the driver */
-    STANDING_CALL_WITNESS = 0,
+    STANDING_PROBES_MAX = 4, /* at a time; see `probe` in the driver */
+    STANDING_PROBE_WITNESS = 0,
 };
 
 struct standing_driver {
     void *context;
     bool (*is_discovering)(void *context); /* see struct standing_facts */
     /* NULL outside Kubernetes (cut_off.h). Connects to a member's gossip port, or to the API server
-     * if `number` is STANDING_CALL_WITNESS. That replaces any earlier call with this number. A success
-     * within CUT_OFF_ROUND_NS goes to standing_watch_call_accepted, now or later. */
-    void (*call)(void *context, size_t number, const struct endpoint *member);
+     * if `number` is STANDING_PROBE_WITNESS. That replaces any earlier probe with this number. A success
+     * within CUT_OFF_ROUND_NS goes to standing_watch_probe_accepted, now or later. */
+    void (*probe)(void *context, size_t number, const struct endpoint *member);
     void (*log)(void *context, enum log_level level, const char *text);
 };
 
@@ -47,7 +47,7 @@ struct standing standing_watch_get(const struct standing_watch *watch);
 /* Call whenever the core has settled, and at `round_at`. Returns whether the standing has changed. */
 bool standing_watch_update(struct standing_watch *watch, uint64_t now);
 
-void standing_watch_call_accepted(struct standing_watch *watch, size_t number);
+void standing_watch_probe_accepted(struct standing_watch *watch, size_t number);
 
 /* Returns whether this member is a candidate for a job, but cannot rely on the API server to notice a
  * cut, or presumes a cut for that reason. */

@@ -52,40 +52,46 @@ size_t batch_size(const struct rollout *rollout)
 
 /* --- -min-healthy --- */
 
-/* What is known about an instance. From STANDING_DOUBTED on, the member list shows it as healthy. */
-enum standing { STANDING_UNAVAILABLE, STANDING_DOUBTED, STANDING_UNCONFIRMED, STANDING_CONFIRMED };
+/* What is known about an instance. From AVAILABILITY_DOUBTED on, the member list shows it as healthy. */
+enum availability {
+    AVAILABILITY_NONE,
+    AVAILABILITY_DOUBTED,
+    AVAILABILITY_UNCONFIRMED,
+    AVAILABILITY_CONFIRMED
+};
 
 struct tally {
-    size_t counts[STANDING_CONFIRMED + 1];
-    struct rollout_instance *examples[STANDING_CONFIRMED + 1];
+    size_t counts[AVAILABILITY_CONFIRMED + 1];
+    struct rollout_instance *examples[AVAILABILITY_CONFIRMED + 1];
     size_t held; /* of the unconfirmed ones, by an earlier answer */
 };
 
 /* No batch begins without a fresh report from every selected instance. */
-static enum standing standing_of(const struct rollout_instance *instance, bool has_answered)
+static enum availability availability_of(const struct rollout_instance *instance, bool has_answered)
 {
     enum fitness fitness =
         fitness_of(instance_is_alive(instance), instance->view.unreachable, instance->view.state);
     if (!fit_for_traffic(fitness) || instance_is_in_turn(instance))
-        return STANDING_UNAVAILABLE;
+        return AVAILABILITY_NONE;
     if (instance->is_doubted)
-        return STANDING_DOUBTED;
+        return AVAILABILITY_DOUBTED;
     bool is_known = instance_is_selected(instance) || instance_is_silent(instance) || has_answered;
-    return is_known ? STANDING_CONFIRMED : STANDING_UNCONFIRMED;
+    return is_known ? AVAILABILITY_CONFIRMED : AVAILABILITY_UNCONFIRMED;
 }
 
 /* For the turn of an outdated instance, its like count too. Otherwise a quorum with two of them could
  * never be brought up to date. */
-static enum standing standing_as_voter(const struct rollout_instance *instance, bool has_answered)
+static enum availability availability_as_voter(const struct rollout_instance *instance,
+                                               bool has_answered)
 {
     if (instance->view.state != HEALTH_FAILING)
-        return standing_of(instance, has_answered);
+        return availability_of(instance, has_answered);
     if (!instance_is_alive(instance) || instance->view.unreachable ||
         instance_is_in_turn(instance) || instance_is_silent(instance))
-        return STANDING_UNAVAILABLE;
+        return AVAILABILITY_NONE;
     if (instance_is_selected(instance) || has_answered)
-        return instance->is_only_outdated ? STANDING_CONFIRMED : STANDING_UNAVAILABLE;
-    return instance->view.outdated ? STANDING_UNCONFIRMED : STANDING_UNAVAILABLE;
+        return instance->is_only_outdated ? AVAILABILITY_CONFIRMED : AVAILABILITY_NONE;
+    return instance->view.outdated ? AVAILABILITY_UNCONFIRMED : AVAILABILITY_NONE;
 }
 
 static struct tally tally_others(const struct rollout *rollout, const struct rollout_instance *next)
@@ -94,17 +100,17 @@ static struct tally tally_others(const struct rollout *rollout, const struct rol
     for (size_t i = 0; i < rollout->count; i++) {
         struct rollout_instance *other = rollout->instances[i];
         bool has_answered = rivals_have_answered(rollout, other, next);
-        enum standing standing = instance_may_be_a_voter(rollout, next)
-                                     ? standing_as_voter(other, has_answered)
-                                     : standing_of(other, has_answered);
+        enum availability availability = instance_may_be_a_voter(rollout, next)
+                                             ? availability_as_voter(other, has_answered)
+                                             : availability_of(other, has_answered);
         if (other == next)
-            standing = STANDING_UNAVAILABLE;
-        if (standing != STANDING_UNAVAILABLE && rivals_hold(rollout, other)) {
-            standing = has_answered ? STANDING_UNAVAILABLE : STANDING_UNCONFIRMED;
+            availability = AVAILABILITY_NONE;
+        if (availability != AVAILABILITY_NONE && rivals_hold(rollout, other)) {
+            availability = has_answered ? AVAILABILITY_NONE : AVAILABILITY_UNCONFIRMED;
             tally.held += !has_answered;
         }
-        tally.counts[standing]++;
-        tally.examples[standing] = other;
+        tally.counts[availability]++;
+        tally.examples[availability] = other;
     }
     return tally;
 }
@@ -120,29 +126,30 @@ static uint64_t others_needed(const struct rollout *rollout, const struct rollou
 
 size_t batch_count_healthy(const struct rollout *rollout, const struct rollout_instance *next)
 {
-    return rollout->count - tally_others(rollout, next).counts[STANDING_UNAVAILABLE];
+    return rollout->count - tally_others(rollout, next).counts[AVAILABILITY_NONE];
 }
 
 bool batch_is_short(const struct rollout *rollout, const struct rollout_instance *next)
 {
     const struct tally tally = tally_others(rollout, next);
-    size_t listed = rollout->count - tally.counts[STANDING_UNAVAILABLE];
+    size_t listed = rollout->count - tally.counts[AVAILABILITY_NONE];
     return listed - tally.held < others_needed(rollout, next);
 }
 
 bool batch_can_spare(const struct rollout *rollout, const struct rollout_instance *next)
 {
-    return tally_others(rollout, next).counts[STANDING_CONFIRMED] >= others_needed(rollout, next);
+    return tally_others(rollout, next).counts[AVAILABILITY_CONFIRMED] >=
+           others_needed(rollout, next);
 }
 
 struct rollout_instance *batch_find_doubted(const struct rollout *rollout,
                                             const struct rollout_instance *next)
 {
     const struct tally tally = tally_others(rollout, next);
-    size_t listed = rollout->count - tally.counts[STANDING_UNAVAILABLE];
+    size_t listed = rollout->count - tally.counts[AVAILABILITY_NONE];
     uint64_t needed = others_needed(rollout, next);
-    bool is_decisive = listed >= needed && listed - tally.counts[STANDING_DOUBTED] < needed;
-    return is_decisive ? tally.examples[STANDING_DOUBTED] : NULL;
+    bool is_decisive = listed >= needed && listed - tally.counts[AVAILABILITY_DOUBTED] < needed;
+    return is_decisive ? tally.examples[AVAILABILITY_DOUBTED] : NULL;
 }
 
 struct rollout_instance *batch_find_unconfirmed(const struct rollout *rollout,
@@ -151,6 +158,6 @@ struct rollout_instance *batch_find_unconfirmed(const struct rollout *rollout,
     const struct tally tally = tally_others(rollout, next);
     uint64_t needed = rollout->options.min_healthy;
     bool has_too_few =
-        needed > 0 && tally.counts[STANDING_CONFIRMED] < needed + batch_size(rollout) - 1;
-    return has_too_few ? tally.examples[STANDING_UNCONFIRMED] : NULL;
+        needed > 0 && tally.counts[AVAILABILITY_CONFIRMED] < needed + batch_size(rollout) - 1;
+    return has_too_few ? tally.examples[AVAILABILITY_UNCONFIRMED] : NULL;
 }
