@@ -28,10 +28,10 @@ struct check_spec {
     uint64_t interval, timeout; /* nanoseconds */
     /* The number of consecutive results that change the state. */
     uint16_t failure_threshold, success_threshold;
-    bool has_failure_threshold; /* the user has set it */
-    bool discovery_only;        /* its failure is normal, and is not reported as a problem */
-    char *command;              /* NULL unless the kind is CHECK_COMMAND */
-    char *host;                 /* NULL for a command */
+    bool has_failure_threshold, has_success_threshold; /* the user has set it */
+    bool discovery_only; /* its failure is normal, and is not reported as a problem */
+    char *command;       /* NULL unless the kind is CHECK_COMMAND */
+    char *host;          /* NULL for a command */
     uint16_t port;
 
     struct buffer request; /* the complete HTTP request */

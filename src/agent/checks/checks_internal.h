@@ -28,8 +28,9 @@ struct check {
     bool untagged;             /* a check of the machine that a reload added has no result yet */
     unsigned opposite_results; /* consecutive results that differ from the state */
     bool expects_failure;      /* a listener has disappeared; lasts for one result */
-    bool expects_pass;         /* after a new listener or a restart, until the check is passing */
+    bool expects_pass;         /* after a new listener, a restart or a stall, until it is passing */
     uint64_t backoff;          /* the next delay between runs while it expects a pass */
+    uint64_t stalled_at;       /* the last silence, if a stall is why it expects a pass; or 0 */
     uint64_t run_due;          /* when the next run would begin without a rollout */
     uint64_t run_began;
     uint64_t failed_at; /* see struct check_evidence */

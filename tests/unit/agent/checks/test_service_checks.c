@@ -302,6 +302,96 @@ TEST_F(a_service_that_is_silent_for_ten_seconds_fails_at_once, set_up, tear_down
     assert_tags("svc:web=0:failing");
 }
 
+/* The default thresholds and interval. It hangs while DELAY is set, and then exits with STATUS. */
+#define STALLING_CHECK(options)                                                                    \
+    "{'check': {'command': 'test -z $DELAY || exec sleep $DELAY; exit $STATUS', 'interval': "      \
+    "'10s'" options "}}"
+
+/* Lets the next run end with `exit_status`. Returns the milliseconds that had to pass for it. */
+static uint64_t answer_once(const char *exit_status)
+{
+    uint64_t began = clock_stands_at;
+    setenv("STATUS", exit_status, 1);
+    while (!has_children()) {
+        clock_stands_at += 50 * NANOSECONDS_PER_MS;
+        loop_turn(config.loop, false);
+    }
+    while (has_children())
+        loop_turn(config.loop, true);
+    return (clock_stands_at - began) / NANOSECONDS_PER_MS;
+}
+
+TEST_F(a_stalled_service_returns_with_its_first_answer_however_long_it_was_silent, set_up,
+       tear_down)
+{
+    start_passing(STALLING_CHECK(""), NULL);
+    for (int silences = 1; silences <= 3; silences++) {
+        for (int i = 0; i < silences; i++)
+            time_out_once(10);
+        assert_tags("svc:web=0:failing");
+        assert_in_range(answer_once("0"), 0, 100);
+        assert_tags("svc:web=0:passing");
+    }
+    assert_in_range(answer_once("0"), 10000, 10100);
+}
+
+TEST_F(a_reload_during_a_stall_does_not_delay_the_return, set_up, tear_down)
+{
+    start_passing(STALLING_CHECK(""), NULL);
+    time_out_once(10);
+    configure(STALLING_CHECK(""), NULL);
+    answer_once("0");
+    assert_tags("svc:web=0:passing");
+}
+
+TEST_F(an_error_at_the_end_of_a_stall_does_not_delay_the_return, set_up, tear_down)
+{
+    start_passing(STALLING_CHECK(""), NULL);
+    time_out_once(10);
+    answer_once("3");
+    assert_in_range(answer_once("0"), 0, 200);
+    assert_tags("svc:web=0:passing");
+}
+
+static void assert_needs_two_passes(void)
+{
+    assert_in_range(answer_once("0"), 10000, 10100);
+    assert_tags("svc:web=0:failing");
+    answer_once("0");
+    assert_tags("svc:web=0:passing");
+}
+
+TEST_F(a_service_that_goes_on_returning_errors_after_a_stall_needs_two_passes, set_up, tear_down)
+{
+    start_passing(STALLING_CHECK(""), NULL);
+    time_out_once(10);
+    for (uint64_t milliseconds = 0; milliseconds < 10000;)
+        milliseconds += answer_once("3");
+    assert_needs_two_passes();
+}
+
+TEST_F(a_service_that_has_failed_with_errors_needs_two_passes_even_after_a_silence, set_up,
+       tear_down)
+{
+    start_passing(STALLING_CHECK(""), NULL);
+    time_out_once(10);
+    answer_once("0");
+    for (int has_silence = 0; has_silence < 2; has_silence++) {
+        answer_once("3");
+        answer_once("3");
+        if (has_silence)
+            time_out_once(10);
+        assert_needs_two_passes();
+    }
+}
+
+TEST_F(a_success_threshold_of_the_user_also_applies_after_a_stall, set_up, tear_down)
+{
+    start_passing(STALLING_CHECK(", 'success_threshold': 2"), NULL);
+    time_out_once(10);
+    assert_needs_two_passes();
+}
+
 TEST_F(a_shorter_silence_needs_two_results, set_up, tear_down)
 {
     start_passing("{'check': " HANGING_CHECK(", 'timeout': '9s'") "}", NULL);
