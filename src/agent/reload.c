@@ -41,18 +41,65 @@ static bool validate(const struct agent_config *fresh, struct buffer *error)
     return agent_config_check_remaining(fresh, error);
 }
 
-/* Fills the empty map `tags` with the tags of `fresh`, unless a tags file is in use, and checks that
- * they fit together with those of the new checks. */
+/* Applies the difference between two configurations to `tags`. Returns false if memory runs out. */
+static bool apply_tag_changes(struct text_map *tags, const struct text_map *before,
+                              const struct text_map *after)
+{
+    for (size_t i = 0; i < before->count; i++) {
+        struct span key = span_text(before->pairs[i].key);
+        if (!text_map_find(after, key))
+            text_map_remove(tags, key);
+    }
+    for (size_t i = 0; i < after->count; i++) {
+        const struct text_pair *tag = &after->pairs[i];
+        const char *old_value = text_map_find(before, span_text(tag->key));
+        bool has_changed = !old_value || strcmp(old_value, tag->value) != 0;
+        if (has_changed && !text_map_set(tags, span_text(tag->key), span_text(tag->value)))
+            return false;
+    }
+    return true;
+}
+
+/* A declared service replaces a tag that a client has set, which would otherwise come back when the
+ * service is removed, and send traffic to it. */
+static void remove_replaced_tags(struct text_map *tags, const struct agent_config *fresh,
+                                 const struct checks *checks)
+{
+    for (size_t i = tags->count; i-- > 0;) {
+        struct span key = span_text(tags->pairs[i].key);
+        if (service_catalog_owns_tag(checks_catalog(checks), key) &&
+            !text_map_find(&fresh->tags, key))
+            text_map_remove(tags, key);
+    }
+}
+
+/* The configured tags must also fit without the changes of clients, or the next start would fail. */
+static bool check_tags_fit(const struct reload_targets *targets, const struct agent_config *fresh,
+                           const struct checks *checks, const struct text_map *tags,
+                           struct buffer *error)
+{
+    if (targets->config->tags_file)
+        return agent_tags_check_fit(targets->tags, nullptr, checks, error);
+    if (!agent_tags_check_fit(targets->tags, &fresh->tags, checks, error))
+        return false;
+    return agent_tags_check_fit(targets->tags, tags, checks, error) ||
+           buffer_refuse(error, "; delete some that were set with `serf tags`");
+}
+
+/* Fills the empty map `tags` with the user's tags as they are after the reload, and checks that they
+ * fit together with those of the new checks. What clients have set or deleted stays so, unless the
+ * configuration has changed the same tag. With a tags file, `tags` is not used. */
 static bool prepare_tags(const struct reload_targets *targets, const struct agent_config *fresh,
                          const struct checks *checks, struct text_map *tags, struct buffer *error)
 {
     if (fresh->tags.count > 0 && (targets->config->tags_file || fresh->tags_file))
         return buffer_refuse(
             error, "Failed to update tags: Tags config not allowed while using tag files");
-    if (!text_map_copy(tags, &fresh->tags))
+    if (!text_map_copy(tags, &targets->tags->own) ||
+        !apply_tag_changes(tags, &targets->config->tags, &fresh->tags))
         return buffer_refuse(error, "Failed to update tags: out of memory");
-    if (agent_tags_check_fit(targets->tags, targets->config->tags_file ? NULL : tags, checks,
-                             error))
+    remove_replaced_tags(tags, fresh, checks);
+    if (check_tags_fit(targets, fresh, checks, tags, error))
         return true;
     targets->refused->count++;
     snprintf(targets->refused->reason, sizeof targets->refused->reason, "%s", buffer_text(error));

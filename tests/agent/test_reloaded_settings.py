@@ -14,6 +14,51 @@ def test_tags(cluster):
     assert agent.members()["a"]["tags"] == {"new": "2", "role": "db"}
 
 
+def test_a_reload_changes_only_the_tags_that_have_changed_in_the_configuration(cluster):
+    before = dict.fromkeys(["kept", "kept-set", "kept-deleted", "changed", "changed-set", "changed-deleted",
+                            "removed", "removed-set"], "old")
+    after = {key: "new" if key.startswith("changed") else "old" for key in before if not key.startswith("removed")}
+    after |= {"added": "new", "added-set": "new"}
+    agent = cluster.agent(OURS, "a", config={"tags": before})
+    agent.cli("tags", *(f"-set={key}-set=mine" for key in ("kept", "changed", "removed", "added", "only")),
+              "-delete=kept-deleted", "-delete=changed-deleted")
+    expected = {"kept": "old", "kept-set": "mine", "only-set": "mine", "changed": "new", "changed-set": "new",
+                "changed-deleted": "new", "added": "new", "added-set": "new"}
+    agent.reload(tags=after)
+    assert agent.members()["a"]["tags"] == expected
+    agent.cli("tags", "-set=changed=mine")
+    agent.reload()
+    assert agent.members()["a"]["tags"] == expected | {"changed": "mine"}
+
+
+@pytest.mark.parametrize("has_tags_file", [False, True])
+def test_a_tag_that_was_set_at_run_time_survives_a_new_service(cluster, tmp_path, has_tags_file):
+    agent = cluster.agent(OURS, "a", config={"tags_file": str(tmp_path / "tags")} if has_tags_file else {"tags": {}})
+    agent.cli("tags", "-set=role=backup")
+    agent.reload(services={"metrics": 9100})
+    assert agent.members()["a"]["tags"] == {"role": "backup", "svc:metrics": "9100:passing"}
+
+
+def test_a_declared_service_replaces_a_tag_for_good_unless_that_is_configured(cluster):
+    agent = cluster.agent(OURS, "a", config={"tags": {"svc:db": "1:passing"}})
+    agent.cli("tags", "-set=svc:web=80:passing")
+    agent.reload(services={"web": 8000, "db": 2})
+    agent.reload(services={})
+    assert agent.members()["a"]["tags"] == {"svc:db": "1:passing"}
+
+
+@pytest.mark.parametrize("change, advice", [("-set=mine=" + "x" * 200, "; delete some that were set with `serf tags`"),
+                                            ("-delete=old", "$")], ids=["now", "after a restart"])
+def test_a_reload_is_refused_if_its_tags_would_not_fit(cluster, change, advice):
+    tags = {"old": "x" * 200}
+    agent = cluster.agent(OURS, "a", config={"tags": tags})
+    agent.cli("tags", change)
+    before = agent.members()["a"]["tags"]
+    agent.reload(wait=False, tags=tags | {"new": "x" * (200 if "mine" in change else 400)})
+    agent.wait_log("Failed to update tags: .* 512 bytes" + advice)
+    assert agent.members()["a"]["tags"] == before
+
+
 @pytest.mark.reloads("log_level")
 def test_the_log_level(cluster):
     agent = cluster.agent(OURS, config={"log_level": "info"}, log_level=None)
