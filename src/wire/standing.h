@@ -14,8 +14,9 @@
  *                                                 empties it if isolated   empties it
  *  releases         unknown, until    judged      judged                   judged
  *                   no peer answers
- *  serf event       waits, until      sends       sends, and warns if      sends, and warns
- *                   no peer answers               isolated
+ *  serf event       waits, until its  sends       sends, and warns if it   sends, and warns
+ *                   former peers are              has lost its peers
+ *                   found to be down
  *  liveness probe   passes            passes      passes                   fails after a missed
  *                                                                          rotation
  *  status           not known yet     judged      says that it is alone    names the reason

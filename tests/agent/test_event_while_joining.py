@@ -13,10 +13,10 @@ HELD_EVENTS_MAX = 2048
 
 
 def joining_agent(cluster, seed_host):
-    """A new pod, whose seed nodes may only be late."""
-    agent = cluster.prepare(OURS, "joining", f"-retry-join={seed_host}", "-retry-interval=1s")
-    agent.variables = {"KUBERNETES_SERVICE_HOST": next_host(), "KUBERNETES_SERVICE_PORT": "443"}
-    return agent.start()
+    """A new member that has failed to reach its seed node."""
+    agent = cluster.agent(OURS, "joining", f"-retry-join={seed_host}", "-retry-interval=1s")
+    agent.wait_log("Join failed")
+    return agent
 
 
 def test_a_standalone_agent_accepts_an_event_silently(cluster):
@@ -30,6 +30,7 @@ def test_a_standalone_agent_accepts_an_event_silently(cluster):
 def test_the_command_returns_only_when_the_event_has_left_a_joining_agent(cluster):
     seed_host = next_host()
     agent = joining_agent(cluster, seed_host)
+    wait_until(lambda: len(agent.log_lines("Join failed")) >= 5, "the seed node has had time to answer")
     command = agent.background("event", "-coalesce=false", "early", stdout=subprocess.DEVNULL)
     agent.wait_log("Received event: user-event: early")
     assert command.poll() is None
@@ -48,12 +49,15 @@ def test_the_command_fails_if_the_agent_does_not_join_and_the_event_stays_queued
     cluster.agent(OURS, "seed", host=seed_host).wait_log("messageUserEventType: early")
 
 
-def test_a_machine_whose_seed_nodes_are_down_accepts_an_event_with_a_warning_and_sends_it_later(cluster):
+def test_a_short_lived_program_can_wait_for_the_join_send_an_event_over_http_and_leave(cluster):
     seed_host = next_host()
-    agent = cluster.agent(OURS, "laptop", f"-retry-join={seed_host}", "-retry-interval=1s")
-    done = agent.run("event", "early")
-    assert done.returncode == 0 and "out of contact with its cluster" in done.stderr
-    cluster.agent(OURS, "seed", host=seed_host).wait_log("messageUserEventType: early")
+    agent = joining_agent(cluster, seed_host)
+    waiting = agent.background("wait", "-alive=2", stdout=subprocess.DEVNULL)
+    seed = cluster.agent(OURS, "seed", host=seed_host)
+    assert waiting.wait(TIMEOUT_S) == 0
+    assert Api(agent).call("POST", "/v1/event/purge", b"x").status == 204
+    agent.leave()
+    seed.wait_log("messageUserEventType: purge")
 
 
 def test_an_agent_whose_peers_have_all_failed_accepts_an_event_with_a_warning(cluster):

@@ -110,6 +110,9 @@ void retry_join_look_up(struct serf *serf);
  * over, so checks become more frequent. If it was the last one, joining starts over at once. */
 void retry_join_member_departed(struct serf *serf);
 
+/* Has a member that is joining try again at once, and then as often as at its start. */
+void retry_join_reset_backoff(struct serf *serf);
+
 /* Stops discovery and frees the address lists. Joins in progress run to their end. */
 void retry_join_fini(struct serf *serf);
 
