@@ -41,7 +41,7 @@ def test_a_member_that_is_down_stops_a_rotation_until_it_is_pruned(cluster, keys
     install(agent)
     for step in f"-use={NEW}", f"-remove={NEW}":
         code, text = keys(agent, step)
-        assert code == 1 and ": web-2;" in text and "-force" in text
+        assert code == 1 and ": web-2;" in text and "force-leave -prune" in text and "-force" not in text
     assert keys(agent, "-force", f"-use={NEW}")[0] == 0
     assert agent.run("keys", f"-use={NEW}").returncode == 0, "any other script is not stopped"
     agent.cli("force-leave", "-prune", "web-2")

@@ -76,7 +76,7 @@ static int64_t count_members_without(struct rpc_client *client, const char *fing
 }
 
 /* A machine that was shut down in an orderly way has left, but is as likely to return as one that has
- * failed. */
+ * failed. The fix for a retired one is not -force, which would also skip the tests of live members. */
 bool key_change_locks_out(const struct client_options *options, struct rpc_client *client,
                           enum rpc_command command, const char *key)
 {
@@ -93,11 +93,10 @@ bool key_change_locks_out(const struct client_options *options, struct rpc_clien
                "command",
                without);
     if (cluster_list_members(options, "failed leaving left", &down))
-        advise(
-            "these members are down, and can't return without the key that the others use: %s; "
-            "wait until they are back, remove them with \"serf force-leave -prune\", or repeat the "
-            "command with -force",
-            buffer_text(&down));
+        advise("these members are down, and can't return without the key that the others use: %s; "
+               "wait until they are back, or remove those that are gone for good with \"serf "
+               "force-leave -prune NAME\"",
+               buffer_text(&down));
     if (list_forgetful_members(client, command, fingerprint, &forgetful))
         advise("these members have no keyring_file, and would restart with an encrypt_key that no "
                "longer works: %s; "
