@@ -71,7 +71,7 @@ def test_serf_run_lets_its_job_finish_and_the_successor_waits(cluster, job, serf
     job.wait_runner([runner], timeout_after(10))
     successor, _ = add_standby(cluster, runner, lambda agent: serf_run(agent, f"-alive={alive}"))
     MOVES[move](runner, command)
-    wait_log(command, "waiting up to an hour for the job to finish its work")
+    wait_log(command, f"waiting up to {'a minute' if move == 'shutdown' else 'an hour'} for the job to finish its work")
     wait_status(successor, runner)
     time.sleep(TASK_S * alive)
     assert job.runners() == [runner.name]
@@ -80,6 +80,19 @@ def test_serf_run_lets_its_job_finish_and_the_successor_waits(cluster, job, serf
     assert "killed" not in command.log()
     if move == "shutdown":
         assert runner.wait_exit() == 0
+
+
+def test_serf_run_reports_that_a_shutdown_shortens_its_wait(cluster, job, serf_run):
+    agent = cluster.agent(OURS)
+    command = serf_run(agent, "-delay=0")
+    job.wait_runner([agent])
+    MOVES["sigterm"](agent, command)
+    wait_log(command, "waiting up to an hour")
+    MOVES["shutdown"](agent, command)
+    wait_log(command, "waiting up to a minute")
+    (job.directory / "over").touch()
+    assert agent.wait_exit() == 0
+    assert command.log().count("waiting up to") == 2
 
 
 def test_a_second_ctrl_c_kills_the_job_and_a_second_sigterm_does_not(cluster, job, serf_run):
