@@ -36,6 +36,25 @@ def test_a_candidate_says_that_it_cannot_reach_the_api_server_until_it_can(clust
     stream.close()
 
 
+@pytest.mark.parametrize("is_empty", [True, False])
+def test_an_empty_kubernetes_service_host_turns_off_the_rules_for_a_node_that_is_cut_off(cluster, is_empty):
+    """Losing two nodes at once without an API server is the only one of them that takes seconds."""
+    survivor = pod(cluster, "a", "" if is_empty else next_host(), next_port()).start()
+    stream = Api(survivor).stand("backup")
+    stream.next("start")
+    others = [cluster.grow(OURS, f"web-{node}", f"-tag=node={node}", join=[survivor]) for node in "bc"]
+    for agent in others:
+        agent.kill()
+    if is_empty:
+        wait_until(lambda: all(survivor.statuses()[agent.name] == "failed" for agent in others), "both have failed",
+                   timeout_after(10))
+        time.sleep(4)
+        assert not survivor.log_lines("cut off|is stopping|API server")
+    else:
+        assert stream.next("stop")["reason"] == "cut-off"
+    stream.close()
+
+
 def test_a_survivor_keeps_its_job_if_dns_is_lost_with_the_other_node(cluster):
     resolver, name_server, api_server = cluster.directory / "resolv.conf", next_host(), (next_host(), next_port())
     resolver.write_text(f"nameserver {name_server}\n")

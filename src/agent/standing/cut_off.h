@@ -10,7 +10,10 @@
  *    about five seconds from the cut, and the others wait for more than ten. An outage of the API server
  *    alone therefore stops nothing, and neither does the loss of all peers.
  * 2. A job's candidate has no member on another node, and the witness, which has accepted since then,
- *    fails every test for CUT_OFF_LONE_NS. Kubernetes replaces the pod after about six minutes.
+ *    fails every test for CUT_OFF_LONE_NS. Kubernetes replaces the pod after about six minutes. The
+ *    witness must once have accepted for CUT_OFF_PROOF_NS, because on k3s and EKS, a network policy
+ *    takes effect only some seconds after the pod has started. A policy that is added later than that
+ *    looks exactly like a cut.
  * 3. As in 1, but there is no witness, and the members were on two or more nodes. It is less likely that
  *    those fail at once than that this one is cut off. Nothing can show that they have, so this ends
  *    when they are reaped or removed.
@@ -25,6 +28,7 @@
 
 #define CUT_OFF_ROUND_NS  (750 * NANOSECONDS_PER_MS) /* also the timeout of a probe */
 #define CUT_OFF_RECENT_NS (2 * CUT_OFF_ROUND_NS)
+#define CUT_OFF_PROOF_NS  (30 * NANOSECONDS_PER_S)
 #define CUT_OFF_LONE_NS   (3 * NANOSECONDS_PER_MINUTE)
 /* Between two probes of the witness by a lone candidate, or by a node that is cut off. */
 #define CUT_OFF_WATCH_NS (10 * NANOSECONDS_PER_S)
@@ -56,7 +60,10 @@ struct cut_off {
     unsigned failed_tests;
     /* The witness has accepted a probe since the agent started. */
     bool has_ever_accepted;
-    /* The witness has accepted a probe since this member last had a healthy peer on another node. */
+    /* The witness has at some time accepted every probe for CUT_OFF_PROOF_NS. */
+    bool is_proven;
+    /* The witness is proven, and has accepted a probe since this member last had a healthy peer on
+     * another node. */
     bool has_accepted_alone;
     /* The witness was last probed at this time. It is 0 before the first probe. */
     uint64_t probed_at;

@@ -49,8 +49,11 @@ bool standing_watch_update(struct standing_watch *watch, uint64_t now);
 
 void standing_watch_probe_accepted(struct standing_watch *watch, size_t number);
 
-/* Returns whether this member is a candidate for a job, but cannot rely on the API server to notice a
- * cut, or presumes a cut for that reason. */
+/* Returns whether this member counts as cut off only because it has no witness that could tell. */
+bool standing_watch_presumes_cut(const struct standing_watch *watch);
+
+/* Returns whether the API server fails its tests, and that matters: this member is a candidate for a
+ * job, or counts as cut off. */
 bool standing_watch_lacks_witness(const struct standing_watch *watch);
 
 #endif

@@ -208,14 +208,15 @@ TEST_F(a_healthy_cluster_has_no_findings, NULL, tear_down)
     assert_int_equal(findings.count, 0);
 }
 
-TEST_F(only_a_cut_that_is_presumed_for_lack_of_a_witness_suggests_force_leave, NULL, tear_down)
+TEST_F(a_cut_names_the_network_policy_unless_it_is_presumed_for_lack_of_a_witness, NULL, tear_down)
 {
     for (uint32_t alive = 1; alive <= 5; alive += 4) { /* with a partition's finding, and without */
         make_cluster(alive, 2);
         local.standing = (struct standing){STANDING_APART, STANDING_CUT_OFF};
-        const char *fix = find(FINDING_CUT_OFF)->fix;
-        assert_false(fix && strstr(fix, "jobs resume"));
         local.unreachable_api_server = "10.96.0.1:443";
+        const char *fix = find(FINDING_CUT_OFF)->fix;
+        assert_true(fix && strstr(fix, "NetworkPolicy") && strstr(fix, "delete this pod"));
+        local.presumes_cut = true;
         fix = find(FINDING_CUT_OFF)->fix;
         assert_true(fix && strstr(fix, "`serf force-leave NAME` for each, and jobs resume"));
     }
