@@ -62,7 +62,7 @@ run until agreed for 5s
     ("link loss 101%", '"101%": expected a share such as 5%'),
     ("link delay 5ms..1ms", '"5ms..1ms": expected a delay'),
     ("link speed 5", '"speed": expected "delay", "loss"'),
-    ("profile moon", '"moon": expected lan, wan, local or serf'),
+    ("profile moon", '"moon": expected lan, wan, local, serf or unscheduled'),
     ("members 0", '"0": expected a number from 1 to 65536'),
     ("run until dawn", '"dawn": expected "settled" or "agreed"'),
     ("plane 0s", '"0s": expected a round trip from 1ms to 10s'),

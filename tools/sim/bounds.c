@@ -2,6 +2,7 @@
 #include "bounds.h"
 
 #include "logarithm.h"
+#include "probe_schedule.h"
 
 static uint64_t spread_bound(const struct swim_config *swim, uint32_t members, uint64_t delay)
 {
@@ -31,6 +32,18 @@ static uint64_t crash_bound(const struct swim_config *swim, uint32_t members, ui
     return rounds * swim->probe_interval + suspicion;
 }
 
+static uint64_t suspected_bound(const struct swim_config *swim)
+{
+    uint64_t slack = swim->probe_interval / PROBE_SLACKS_PER_INTERVAL;
+    return 3 * swim->probe_interval + 2 * slack + swim->probe_timeout / 10;
+}
+
+static uint64_t confirmed_suspicion(const struct swim_config *swim)
+{
+    uint64_t confirmed = swim->suspicion_confirmations * swim->probe_interval + swim->probe_timeout;
+    return swim->suspicion_time > confirmed ? swim->suspicion_time : confirmed;
+}
+
 struct bounds bounds_for(const struct serf_config *config, uint32_t members, uint64_t longest_delay)
 {
     const struct swim_config *swim = &config->swim;
@@ -40,6 +53,8 @@ struct bounds bounds_for(const struct serf_config *config, uint32_t members, uin
     };
     bounds.suspicion = suspicion_bound(swim, bounds.spread);
     bounds.crash = crash_bound(swim, members, bounds.suspicion);
+    bounds.suspected = suspected_bound(swim);
+    bounds.detected = bounds.suspected + confirmed_suspicion(swim) + bounds.spread;
     bounds.healing = 2 * bounds.spread + bounds.repair;
     bounds.reconnect = USUAL_HEALING_S * NANOSECONDS_PER_S;
     bounds.move = bounds.crash + swim->gossip_to_the_dead_time + members * swim->probe_interval;

@@ -11,9 +11,13 @@
  *              plus tcp_timeout.
  *   suspicion  A probe at the worst health score, the longest suspicion, and a spread. After this
  *              long on a healthy network, nothing remains of an earlier reason to fail a member.
- *   crash      A dead member goes unprobed for k intervals with probability e^-k (SWIM, 3.1), and
- *              never for more than 2N - 1 (SWIM, 4.3). The bound allows PROBE_ROUNDS intervals and
- *              a suspicion.
+ *   crash      Where clocks or lists differ, a dead member goes unprobed for k intervals with
+ *              probability e^-k (SWIM, 3.1), and never for more than 2N - 1 (SWIM, 4.3). The bound
+ *              allows PROBE_ROUNDS intervals and a suspicion.
+ *   suspected  Where they agree, it is probed within two intervals and their slack
+ *              (probe_schedule.h). That probe fails after an interval and the wait for late nacks.
+ *   detected   From then on, each interval adds a confirmation. The suspicion lasts for
+ *              suspicion_time, or until the final ping after the last confirmation. Then a spread.
  *   reconnect  When two sides list each other as failed, they usually find each other within
  *              USUAL_HEALING_S, as docs/joining.md promises. Each dead member draws some of the
  *              probes, so the checker allows this time once more for each of them.
@@ -39,6 +43,7 @@ enum {
 struct bounds { /* nanoseconds */
     uint64_t spread, repair, suspicion;
     uint64_t crash, healing, reconnect, move, missed_leave;
+    uint64_t suspected, detected; /* 0 if the scenario cannot promise them */
 };
 
 /* Computes the bounds. `longest_delay` is the one-way latency of the slowest link. */

@@ -21,6 +21,7 @@ const char *invariant_name(enum invariant invariant)
         [INVARIANT_HEALING] = "healing",
         [INVARIANT_FALSE_FAILURE] = "false failure",
         [INVARIANT_CRASH_KNOWN] = "crash known",
+        [INVARIANT_WORST_CASE] = "worst case",
         [INVARIANT_EARLIER_CRASH] = "earlier crash",
         [INVARIANT_LEAVE_KNOWN] = "leave known",
         [INVARIANT_LAST_TAGS] = "last tags",
@@ -157,6 +158,7 @@ static void note_detection(struct checker *checker, uint64_t now, uint32_t membe
     uint64_t took = now - instance->ended;
     instance->detected = true;
     checker->totals.crashes_known++;
+    checker->totals.crash_sum += took;
     checker_note_active(checker, INVARIANT_CRASH_KNOWN);
     checker->totals.worst_crash = later(checker->totals.worst_crash, took);
     uint64_t since = later(instance->ended, later(checker->last_start, checker->healthy_since));

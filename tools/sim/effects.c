@@ -297,5 +297,6 @@ void machine_drain(struct simulation *simulation, struct machine *machine)
     serf_stats(machine->serf, &stats);
     if (!machine->foreign)
         checker_stats(simulation->checker, simulation->now, machine->number, &stats);
+    worst_case_check(simulation, &stats);
     machine_set_wake(simulation, machine);
 }

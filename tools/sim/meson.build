@@ -21,6 +21,7 @@ sim_sources = files(
   'stall.c',
   'streams.c',
   'view_table.c',
+  'worst_case.c',
 )
 sim_includes = include_directories('.')
 sim_library = static_library('sim', sim_sources, build_by_default: get_option('tests'),

@@ -130,6 +130,8 @@ static void put_counts(json_t *result, const struct simulation_counts *counts,
     put(result, "crashes", totals->crashes);
     put(result, "crashes_known", totals->crashes_known);
     put_seconds(result, "worst_crash_seconds", totals->worst_crash);
+    put_seconds(result, "mean_crash_seconds",
+                totals->crashes_known > 0 ? totals->crash_sum / totals->crashes_known : 0);
     put(result, "healings", totals->healings);
     put(result, "slow_healings", totals->slow_healings);
     put_seconds(result, "worst_healing_seconds", totals->worst_healing);

@@ -67,6 +67,8 @@ enum action_kind {
     ACTION_REUSE,
     ACTION_BACKUP,
     ACTION_STARVE,
+    ACTION_SKEW,
+    ACTION_FREEZE,
     ACTION_PAST, /* see past_fill; it has no word in the language */
 };
 
@@ -81,8 +83,8 @@ struct action {
     uint32_t set_count;
     uint64_t over;     /* The members act one by one over this time. */
     uint64_t duration; /* of a pause, stall or slowdown */
-    uint64_t amount;   /* size of a clock jump, interval of a slowdown, or share of a core */
-    uint64_t pause;    /* downtime of a restart */
+    uint64_t amount; /* size of a clock jump or skew, interval of a slowdown, or share of a core */
+    uint64_t pause;  /* downtime of a restart */
     bool new_address, without_memory, from_backup, gracefully;
     bool rejects; /* for a block: connections are refused */
     bool threads; /* for a stall; see simulation_stall */
@@ -94,7 +96,8 @@ enum profile {
     PROFILE_LAN,
     PROFILE_WAN,
     PROFILE_LOCAL,
-    PROFILE_SERF, /* lan without the overlay, like HashiCorp Serf */
+    PROFILE_SERF,        /* lan without the overlay and the probe schedule, like HashiCorp Serf */
+    PROFILE_UNSCHEDULED, /* lan without the probe schedule */
 };
 
 struct profile_rule {

@@ -55,6 +55,12 @@ static inline uint64_t machine_now(const struct simulation *simulation,
     return simulation->now + machine->clock_offset;
 }
 
+/* Returns whether its wall clock differs from its monotonic clock. */
+static inline bool machine_has_wrong_time(const struct machine *machine)
+{
+    return machine->skew != 0 || machine->frozen_at != 0;
+}
+
 /* Returns whether the process cannot run now, so that its input must be buffered. */
 static inline bool machine_waits(const struct machine *machine)
 {
@@ -97,6 +103,8 @@ void machine_send(struct simulation *simulation, const struct machine *machine, 
 /* End a pause, and a period of slowness. */
 void machine_resume(struct simulation *simulation, struct machine *machine);
 void machine_become_fast(struct simulation *simulation, struct machine *machine);
+/* Passes the time on the machine's wall clock to its process. */
+void machine_read_wall_clock(const struct simulation *simulation, struct machine *machine);
 /* Appends the metadata for the machine's tag_version. */
 void machine_write_meta(const struct simulation *simulation, const struct machine *machine,
                         struct buffer *meta);

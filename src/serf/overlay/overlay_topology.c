@@ -3,7 +3,6 @@
 #include "overlay_topology.h"
 
 #include "serf_internal.h"
-#include "siphash.h"
 
 #include <assert.h>
 
@@ -27,12 +26,10 @@ struct ring_view {
     uint32_t serf_agents;
 };
 
-/* The hash keys are fixed, because all members must compute the same rings. */
 static uint64_t ring_position(const struct serf *serf, uint64_t ring, uint32_t member)
 {
     assert(ring < OVERLAY_RINGS);
-    const struct siphash_key key = {ring, 0};
-    return siphash(&key, member_name(&serf->core.table, member));
+    return member_ring_position(&serf->core.table, ring, member);
 }
 
 bool overlay_is_live_peer(const struct serf *serf, uint32_t member)

@@ -8,9 +8,8 @@
 /* Batches writes of the member clock, which advances with every intent. */
 static const uint64_t clock_delay = 500 * NANOSECONDS_PER_MS;
 
-void recorder_init(struct serf *serf, uint64_t now, const struct snapshot *restored)
+void recorder_init(struct serf *serf, const struct snapshot *restored)
 {
-    serf->recorder.wall_clock_read = now;
     if (!restored)
         return;
     serf->recorder.clock = restored->clock;
@@ -20,8 +19,7 @@ void recorder_init(struct serf *serf, uint64_t now, const struct snapshot *resto
 
 static uint64_t wall_clock(const struct serf *serf)
 {
-    return serf->config.time_of_day * NANOSECONDS_PER_S + serf->core.now -
-           serf->recorder.wall_clock_read;
+    return core_wall_clock(&serf->core, serf->core.now);
 }
 
 uint64_t wall_clock_seconds(const struct serf *serf)

@@ -21,16 +21,15 @@ struct serf;
 struct recorder {
     struct timer timer;                       /* writes the member clock after it has advanced */
     uint64_t clock, event_clock, query_clock; /* the last values that were written */
-    uint64_t wall_clock_read;                 /* the core's clock at config.time_of_day */
     bool ended;                               /* record no more queries or deliveries */
     bool newcomer;                            /* record_newcomer has written its line */
     bool departures_held;                     /* the file has departures not marked as delivered */
 };
 
 /* Starts from the clocks in `restored`, which may be NULL. */
-void recorder_init(struct serf *serf, uint64_t now, const struct snapshot *restored);
+void recorder_init(struct serf *serf, const struct snapshot *restored);
 
-/* Returns the current Unix time in seconds, extrapolated from config.time_of_day. It is at least 1,
+/* Returns the current Unix time in seconds, extrapolated from the last reading. It is at least 1,
  * because 0 means "never" in the snapshot. */
 uint64_t wall_clock_seconds(const struct serf *serf);
 

@@ -13,8 +13,8 @@
 
 /* --- another member's name ---
  *
- * The holder is probed at once, without waiting for its turn in the probe order. What a second of
- * silence means depends on where the alive message came from:
+ * The holder is probed at once, without waiting for its turn in the probe schedule. What a second
+ * of silence means depends on where the alive message came from:
  *
  * - From the claimant itself: the holder becomes suspect, and refutes or dies like any suspect. If
  *   it refutes, both are told about each other. If it dies, the claimant is sent the dead message,

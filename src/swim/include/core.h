@@ -39,6 +39,7 @@ struct log_limiter {
 struct core {
     uint64_t now;   /* monotonic nanoseconds; only the owner of the context advances it */
     uint64_t epoch; /* the value of `now` at core_init */
+    uint64_t wall_clock_offset; /* the wall clock minus `now`; wraps around */
     struct timer_heap timers;
     struct random random;
     struct outbox outbox;
@@ -56,6 +57,19 @@ bool core_init(struct core *core, const struct swim_config *config, struct inter
 
 /* Releases the context. Both layers must have been freed first. */
 void core_fini(struct core *core);
+
+/* Says that the wall clock now shows `time`, in Unix nanoseconds. Until then it equals `now`. */
+static inline void core_set_wall_clock(struct core *core, uint64_t time)
+{
+    core->wall_clock_offset = time - core->now;
+}
+
+/* Converts a time of the core's clock to Unix nanoseconds. The wall clock may step at any moment,
+ * so no timeout may depend on it. */
+static inline uint64_t core_wall_clock(const struct core *core, uint64_t time)
+{
+    return time + core->wall_clock_offset;
+}
 
 /* Returns the number of members that are alive or suspect, not counting the local one. */
 uint32_t core_other_live_count(const struct core *core);

@@ -1,10 +1,9 @@
-/* The parts of the membership core on their own: queue, suspicion, table, probe order, versions. */
+/* The parts of the membership core on their own: queue, suspicion, table, versions. */
 #include "unit_test.h"
 
 #include "broadcast_queue.h"
 #include "member_table.h"
 #include "suspicion.h"
-#include "probe_order.h"
 #include "swim_internal.h"
 
 #include <stdio.h>
@@ -274,46 +273,6 @@ static void check_limit(struct member_table *table)
 TEST(a_table_holds_no_more_than_its_limit)
 {
     with_table(5000, check_limit);
-}
-
-static void check_round(struct member_table *table)
-{
-    struct random random;
-    uint8_t seed[RANDOM_SEED_SIZE] = {9};
-    random_init(&random, seed);
-    uint32_t previous_first = MEMBER_NONE, same = 0;
-    for (int round = 0; round < 20; round++) {
-        uint8_t seen[1000] = {0};
-        struct probe_order order;
-        probe_order_begin(&order, &random, table->slot_count);
-        uint32_t first = probe_order_next(&order, table->slot_count), member = first;
-        for (; member != MEMBER_NONE; member = probe_order_next(&order, table->slot_count))
-            seen[member]++;
-        for (uint32_t i = 0; i < table->slot_count; i++)
-            assert_int_equal(seen[i], 1);
-        same += first == previous_first;
-        previous_first = first;
-    }
-    assert_true(same < 3 || table->slot_count == 1);
-}
-
-/* A newcomer begins its first round when it knows only itself. */
-TEST(a_probe_round_ends_when_the_table_has_outgrown_it)
-{
-    struct random random;
-    struct probe_order order;
-    uint8_t seed[RANDOM_SEED_SIZE] = {9};
-    random_init(&random, seed);
-    probe_order_begin(&order, &random, 1);
-    assert_int_not_equal(probe_order_next(&order, 4), MEMBER_NONE);
-    assert_int_equal(probe_order_next(&order, 5), MEMBER_NONE);
-}
-
-TEST(a_probe_round_visits_everybody_once_in_an_order_of_its_own)
-{
-    with_table(1, check_round);
-    with_table(100, check_round);
-    with_table(1000, check_round);
 }
 
 static void check_pick(struct member_table *table)

@@ -3,6 +3,7 @@ foreach name : [
     'test_indirect_probe',
     'test_probe',
     'test_probe_failure',
+    'test_probe_schedule',
     'test_reachability',
     'test_starvation',
     'test_suspicion',

@@ -1,5 +1,5 @@
 /* Tests the probe cycle of the failure detector (SWIM; Lifeguard; memberlist specification, section
- * 7): the probe order, the fallback to indirect and TCP pings, and the local health score. */
+ * 7): the timing of probes, the fallback to indirect and TCP pings, and the local health score. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -112,17 +112,14 @@ TEST(health_score_scales_the_probe_interval)
     }
 }
 
-/* --- probe order and timing --- */
+/* --- timing --- */
 
 TEST(each_member_is_probed_once_per_round_at_the_probe_interval)
 {
     struct swim_node *node = swim_node_with_peers(21, NULL);
     node->auto_ack = true;
-    uint32_t key = node->swim->probe.order.keys[0];
-    const struct sent_message *ping;
-    do
-        ping = swim_node_next_sent(node, MESSAGE_PING);
-    while (node->swim->probe.order.keys[0] == key); /* until a new round begins */
+    swim_node_run(node, S(60)); /* The probes that went unanswered are over. */
+    const struct sent_message *ping = swim_node_next_sent(node, MESSAGE_PING);
     for (int round = 0; round < 3; round++) {
         uint32_t times[22] = {};
         for (int i = 0; i < 20; i++) {
