@@ -90,6 +90,7 @@ static enum cserf_code start_node(struct cserf_member *member, const struct cser
     if (bound.address_size > 0)
         endpoint_address_text(&bound, bind);
     node.bind_address = bind;
+    node.serf.driver_flags = VSN_FLAG_EMBEDDED;
     node.serf.swim.name = span_text(config->name ? config->name : host);
     errno = 0;
     if (encode_tags(config, &meta)) {

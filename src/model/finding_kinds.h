@@ -75,6 +75,9 @@ enum finding_property {
     FINDING_IS_FROM_TAGS = 1 << 5,
     /* A lack of file descriptors causes it, and the fix is then that of "descriptor-limit". */
     FINDING_NEEDS_DESCRIPTORS = 1 << 6,
+    /* If its text ends with its reason, its time is the start of the run that the reason is about
+     * ("the run of 03:00 failed"). */
+    FINDING_IS_ABOUT_RUN = 1 << 7,
 };
 
 struct finding_kind_info {

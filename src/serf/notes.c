@@ -7,17 +7,16 @@
  * Lamport time, which is never this large. */
 static const char marker[] = "\xfe";
 
-uint32_t notes_send(struct serf *serf, struct span name, struct span note)
+void notes_send(struct serf *serf, struct span name, struct span note)
 {
     uint32_t member = member_table_find(&serf->core.table, name);
     BUFFER(question, USER_MESSAGE_MAX);
     buffer_append_text(&question, marker);
     buffer_append_span(&question, note);
     if (member == MEMBER_NONE || member == serf->core.self || question.failed)
-        return 0;
-    uint32_t sequence = swim_next_sequence(serf->swim);
-    swim_ask(serf->swim, member, sequence, buffer_span(&question), SPAN_EMPTY);
-    return sequence;
+        return;
+    swim_ask(serf->swim, member, swim_next_sequence(serf->swim), buffer_span(&question),
+             SPAN_EMPTY);
 }
 
 bool notes_receive(struct serf *serf, struct span question, struct buffer *answer)
@@ -26,14 +25,7 @@ bool notes_receive(struct serf *serf, struct span question, struct buffer *answe
     if (!span_cut_start(question, marker, &note))
         return false;
     if (serf->config.takes_notes)
-        outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_NOTE, .note.bytes = note});
+        outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_NOTE, .note = note});
     answer->failed = true;
     return true;
-}
-
-void notes_take_ack(struct serf *serf, uint32_t sequence)
-{
-    if (serf->config.takes_notes)
-        outbox_add(&serf->core.outbox,
-                   (struct effect){.kind = EFFECT_NOTE_IGNORED, .note.id = sequence});
 }

@@ -423,7 +423,11 @@ static void note_keys(struct host *host, const struct effect *effect)
 
 static void perform(struct network *network, struct host *host, const struct effect *effect)
 {
+    if (network->look_at_effect)
+        network->look_at_effect(host, effect);
     switch (effect->kind) {
+    case EFFECT_NOTE:
+        break;
     case EFFECT_PACKET:
         send_packet(network, host, effect);
         break;

@@ -5,6 +5,7 @@ fuzz_targets = {
   'client': cli,
   'config': agent,
   'core': [serf, swim_private],
+  'cron': cron,
   'dns': wire,
   'dns_server': dns,
   'encryption': wire,

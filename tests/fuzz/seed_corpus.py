@@ -363,13 +363,27 @@ TEMPLATE = {
 TOKEN = {"fields": b"\x100123456789abcdef\4\12\0\0\1\x1f\x0a", "text": b"serf-token-1-1030313233",
          "key": b"MDEyMzQ1Njc4OWFiY2RlZg==\n", "seeds": b"lb-1,10.0.0.1:8000 [fd00::1]:1"}
 
+NIGHT = 1_800_000_000_000
+OLD_RECORD = ["backup", NIGHT, "self", NIGHT, NIGHT, 1, False, "db-1", NIGHT - 9, NIGHT - 9, 5, 1, True, "db-2", 7, NIGHT]
+RECORD = [*OLD_RECORD, "", NIGHT, 0, 1]
+
+
+def notes(*each):
+    encoded = [b"".join(map(p.pack, values)) for values in each]
+    return b"".join(bytes([len(note)]) + note for note in encoded)
+
+
+CRON = {"file": p.pack(RECORD) + p.pack(["report", *OLD_RECORD[1:]]),
+        "records": notes([1, OLD_RECORD], [1, RECORD, "db-1", "backup"]),
+        "requests": notes([5, "db-1", 0, RECORD], [2, "db-1", "backup"], [3, "db-1", 1], [4, "db-1", 1])}
+
 TARGETS = {
     "packet": DATAGRAMS, "core": {**CORE, **{name: core(packet(data), WAIT)
                                              for name, data in DATAGRAMS.items()}},
     "stream": {name: bytes([1, 9]) + data for name, data in STREAMS.items()},
     "dns": DNS, "http": HTTP, "rpc": RPC, "config": CONFIG, "keyring": KEYRING, "snapshot": SNAPSHOT,
     "kube": KUBE, "api": API, "dns_server": DNS_SERVER, "mdns": MDNS, "expression": EXPRESSION, "check": CHECK,
-    "events": EVENTS, "client": CLIENT, "template": TEMPLATE, "token": TOKEN, "packed_meta": PACKED_META,
+    "events": EVENTS, "client": CLIENT, "template": TEMPLATE, "token": TOKEN, "cron": CRON, "packed_meta": PACKED_META,
     "text": {name: bytes([index]) + data for index, (name, data) in enumerate(TEXT.items())},
     "encryption": {name: bytes([index, 9]) + data for index, (name, data) in enumerate(STREAMS.items())},
 }

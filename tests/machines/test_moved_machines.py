@@ -85,6 +85,18 @@ def test_a_machine_that_follows_the_advice_to_move_gets_the_release_of_its_new_c
     assert [production.must(f"curl -f http://{each.address}:8000/") for each in pair] == ["stable\n"] * 2
 
 
+def test_a_machine_that_moves_does_not_bring_its_cron_jobs_along(pair):
+    production, moved = pair
+    token = form_cluster(production)
+    form_cluster(moved)
+    production.must("sudo serf run -if-owner backup -- true")
+    assert moved.run("sudo serf run -if-owner experiment -- false").returncode == 1
+    moved.must(refusal(moved, "join", token).splitlines()[-1])
+    assert NEW not in set_up(moved, "join", token)
+    moved.wait("sudo serf status | grep backup")
+    assert not [machine.name for machine in pair if "experiment" in machine.run("sudo serf status").stdout]
+
+
 def test_every_setup_that_brings_a_new_key_drops_the_stamps(pair):
     production, moved = pair
     token = form_cluster(production)

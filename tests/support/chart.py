@@ -44,6 +44,7 @@ SETTINGS = {
     "checks": {"disk": "test -w /tmp", "db": {"url": "tcp://127.0.0.1:5432", "interval": "2s", "failure_threshold": 3}},
     "services": {"web": {"port": 8080, "check": "http://127.0.0.1:8080/ready?a=1&b=2"}, "admin": "9000"},
     "expect_services": {"web": 2, "db": 1}, "expect_jobs": ["backup", "nightly report"],
+    "expect_cron_jobs": {"backup": "25h", "nightly report": "8d"},
     "tags": {"Mixed.Case": "a=b", "shard": "7"},
     "mdns": {"disable_ipv6": True},
     "event_handlers": ["user:deploy=echo $$ $(HOME)\necho two", "member-join=true"],

@@ -21,8 +21,8 @@ def entries(agent, event):
     return [entry for entry in history if entry["event"] == event]
 
 
-def observer(cluster):
-    agent = cluster.prepare(OURS, "lb-1", profile="local")
+def observer(cluster, **options):
+    agent = cluster.prepare(OURS, "lb-1", profile="local", **options)
     web = Http(agent, next_port())
     agent.extra.append(f"-http-addr={web.address}")
     return agent.start(), web

@@ -120,7 +120,8 @@ def parse_page(page):
         assert family.samples, f"{family.name} has a head and no number"
         keys = [(sample.name, sample.labels) for sample in family.samples]
         assert len(keys) == len(set(keys)), f"{family.name}: a series comes twice"
-        shapes = {tuple(key for key, _ in sample.labels if key != "le")
+        # Prometheus takes a missing label for an empty one, and most cron jobs have no selection.
+        shapes = {tuple(key for key, _ in sample.labels if key not in ("le", "selection"))
                   for sample in family.samples}
         assert len(shapes) == 1, f"{family.name}: different labels {shapes}"
         check_names(family)

@@ -207,8 +207,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The last run of cron job {{ $labels.name }} of {{ $labels.namespace }}/{{ $labels.job }} failed or was missed.
-            description: "`serf status` names the member that has its output. The alert ends when a run succeeds."
+            summary: Cron job {{ $labels.name }} of {{ $labels.namespace }}/{{ $labels.job }} has failed or is overdue.
+            description: "`serf status` names the member that has its output. The alert ends when a run succeeds, or with `serf run -forget`."
         - alert: SerfEventsMissed
           expr: max by (namespace, job, kind) (serf_findings{kind=~"events-missed|events-dropped|handler-interrupted"}) > 0
           labels:

@@ -1,10 +1,14 @@
-/* Validates `expect_services` and `expect_jobs`, with which the operator states what must be running.
+/* Validates `expect_services`, `expect_jobs` and `expect_cron_jobs`, with which the operator states what
+ * must be running.
  *
  * A variable, and so a Helm chart, delivers a count as a string. It is stored as a plain number, so
  * that all sources give the same value. */
 #include "config_internal.h"
 
+#include "cron_protocol.h"
+#include "duration.h"
 #include "service_tags.h"
+#include "time_units.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -80,15 +84,42 @@ static bool check_job(const struct agent_config *config, const char *key, struct
     return agent_config_append_origin(error, config, "expect_jobs", key);
 }
 
+/* A record expires after CRON_RECORD_DAYS, and the job would then pass for a new one. */
+static bool check_cron_job(const struct agent_config *config, const struct text_pair *entry,
+                           struct buffer *error)
+{
+    constexpr int64_t age_max = (int64_t)(CRON_RECORD_DAYS * 24 * 60 * NANOSECONDS_PER_MINUTE);
+    int64_t age;
+    bool has_name = *entry->key && strlen(entry->key) < CRON_NAME_SIZE;
+    if (has_name && duration_parse(entry->value, &age) && age > 0 && age <= age_max)
+        return true;
+    buffer_append_text(error, "Invalid expect_cron_jobs: ");
+    buffer_append_quoted(error, span_text(entry->key));
+    if (has_name) {
+        buffer_append_text(error, " has the value ");
+        buffer_append_quoted(error, span_text(entry->value));
+        buffer_printf(error,
+                      "; expected an age such as \"25h\", up to the %u days for which a run "
+                      "is recorded",
+                      CRON_RECORD_DAYS);
+    } else {
+        buffer_append_text(error, " is empty or too long; use the name that `serf status` shows");
+    }
+    return agent_config_append_origin(error, config, "expect_cron_jobs", entry->key);
+}
+
 bool config_finish_expectations(struct agent_config *config, struct buffer *error)
 {
     config->expects_services = config_is_set(config, agent_config_key("expect_services"));
     config->expects_jobs = config_is_set(config, agent_config_key("expect_jobs"));
     bool good = check_size(config, "expect_services", config->expect_services.count, error) &&
-                check_size(config, "expect_jobs", config->expect_jobs.count, error);
+                check_size(config, "expect_jobs", config->expect_jobs.count, error) &&
+                check_size(config, "expect_cron_jobs", config->expect_cron_jobs.count, error);
     for (size_t i = 0; good && i < config->expect_services.count; i++)
         good = finish_service(config, i, error);
     for (size_t i = 0; good && i < config->expect_jobs.count; i++)
         good = check_job(config, config->expect_jobs.values[i], error);
+    for (size_t i = 0; good && i < config->expect_cron_jobs.count; i++)
+        good = check_cron_job(config, &config->expect_cron_jobs.pairs[i], error);
     return good;
 }

@@ -78,11 +78,11 @@ void config_append_masked_object(struct buffer *out, const char *text);
 /* Writes the JSON value `text` without the credentials of the URLs in its strings. */
 void config_write_redacted(struct json_writer *json, struct span text);
 
-/* --- expect_services and expect_jobs (config_expectations.c) --- */
+/* --- the expect_ settings (config_expectations.c) --- */
 
 #define EXPECT_SERVICES_EXAMPLE "{\"web\": 2, \"db\": 1}"
 
-/* Validates both settings once all sources are merged, normalizes the counts, and sets
+/* Validates these settings once all sources are merged, normalizes the counts, and sets
  * `expects_services` and `expects_jobs`. Returns false with one line in `error`. */
 bool config_finish_expectations(struct agent_config *config, struct buffer *error);
 

@@ -10,7 +10,7 @@ void find_cron_failures(const struct diagnose_input *input, struct findings *fin
 
 /* Writes an array with an object for each cron job (docs/protocol/agent.md), those that have failed first. No
  * job gets a better level than `best`. */
-void cron_report_write(const struct cron_table *table, const struct serf *serf,
-                       enum status_level best, struct json_writer *json);
+void cron_report_write(const struct cron_view *jobs, enum status_level best,
+                       struct json_writer *json);
 
 #endif

@@ -120,9 +120,8 @@ static const char *vacancy_fix(const struct job_count *job)
                "The "
                "output of `serf run`, or `serf status` on a candidate, says what it waits for.";
     if (job->expected_key)
-        return "Start a candidate. If the name is wrong, the job is meant to be gone, or it is a "
-               "cron "
-               "job that has yet to run, correct `expect_jobs` and reload.";
+        return "Start a candidate. If the name is wrong, or the job is meant to be gone, correct "
+               "`expect_jobs` and reload. A cron job belongs in `expect_cron_jobs` instead.";
     return "Start a candidate. If the job is meant to be gone, run `serf force-leave -prune NAME` "
            "for each member that had it.";
 }

@@ -323,29 +323,31 @@ static void write_jobs(struct page *page, const struct job_census *census)
 }
 
 static void write_cron_sample(struct page *page, const char *name, const char *help,
-                              const struct cron_record *record, uint64_t value)
+                              const struct cron_key *key, uint64_t value)
 {
     write_metadata(page, name, help, "gauge");
     buffer_printf(page->out, "%s{name=", name);
-    write_label(page->out, span_text(record->name));
+    write_label(page->out, span_text(key->name));
+    if (*key->selection) {
+        buffer_append_text(page->out, ",selection=");
+        write_label(page->out, span_text(key->selection));
+    }
     buffer_printf(page->out, "} %" PRIu64 "\n", value);
 }
 
-static void write_cron_jobs(struct page *page, const struct cron_table *table,
-                            const struct serf *serf)
+static void write_cron_jobs(struct page *page, const struct cron_view *jobs)
 {
-    for (size_t i = 0; table && i < table->count; i++) {
-        const struct cron_record *record = &table->jobs[i].record;
+    struct cron_status job;
+    for (size_t position = 0; cron_status_next(jobs, &position, &job);)
         write_cron_sample(page, "serf_cron_job_failed",
-                          "1 from a failed, interrupted or missed run of this cron job until one "
-                          "succeeds.",
-                          record, cron_state_is_failure(cron_record_state(record, serf).state));
-    }
-    for (size_t i = 0; table && i < table->count; i++)
+                          "1 from a failed or interrupted run of this cron job until one succeeds, "
+                          "and while it is overdue.",
+                          &job.key, cron_state_is_failure(job.state));
+    for (size_t position = 0; cron_status_next(jobs, &position, &job);)
         write_cron_sample(
             page, "serf_cron_job_last_success_timestamp_seconds",
-            "Start of the last successful run of this cron job, or 0 if there is none.",
-            &table->jobs[i].record, table->jobs[i].record.succeeded / 1000);
+            "Start of the last successful run of this cron job, or 0 if there is none.", &job.key,
+            job.succeeded / 1000);
 }
 
 /* --- keys and members --- */
@@ -551,7 +553,7 @@ void metric_page_write(const struct metric_sources *sources, struct buffer *out)
     write_maintenance(&page, &sources->services);
     write_services(&page, sources->census);
     write_jobs(&page, sources->jobs);
-    write_cron_jobs(&page, sources->cron_jobs, sources->members);
+    write_cron_jobs(&page, &sources->cron_jobs);
     write_unsaved_files(&page, &sources->unsaved);
     write_findings(&page, sources);
     write_process(&page);

@@ -8,6 +8,7 @@
 
 #include "dns_message.h"
 #include "check_status.h"
+#include "cron_status.h"
 #include "job_census.h"
 #include "member_history.h"
 #include "node.h"
@@ -80,8 +81,7 @@ struct metric_sources {
     struct unsaved_files unsaved;        /* Prometheus only */
     const struct service_census *census; /* NULL to omit the services of the cluster */
     const struct job_census *jobs;       /* NULL to omit its jobs */
-    const struct cron_table *cron_jobs;  /* NULL to omit them */
-    const struct serf *members;          /* needed with `cron_jobs` */
+    struct cron_view cron_jobs;          /* zeroed to omit them */
     const uint32_t *finding_counts;      /* by enum finding_kind; NULL to omit them */
 };
 

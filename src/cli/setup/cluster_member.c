@@ -219,12 +219,22 @@ static bool fall_back_on_loopback(struct machine_change *change)
     return change_run(change, NULL, IF_CONFIGURED("systemctl try-restart serf.service"));
 }
 
-/* A running agent could write its stamps back. */
+static bool plan_removals(struct setup *setup, const json_t *settings, struct span cluster)
+{
+    size_t planned = setup->change.file_count;
+    if (!foreign_stamps_plan_removal(setup, settings, FOREIGN_VERSIONS, cluster))
+        return false;
+    if (setup->change.file_count > planned)
+        buffer_append_text(
+            &setup->report,
+            "This machine had deploys that the cluster does not know, so those services "
+            "count as new here.\n");
+    return foreign_stamps_plan_removal(setup, settings, FOREIGN_CRON_RECORDS, cluster);
+}
+
+/* A running agent could write its stamps and records back. */
 static bool prepare_to_drop_stamps(struct setup *setup)
 {
-    buffer_append_text(&setup->report,
-                       "This machine had deploys that the cluster does not know, so those services "
-                       "count as new here.\n");
     if (!system_succeeds("systemctl is-active serf.service"))
         return true;
     return change_run(&setup->change, "systemctl stop serf.service",
@@ -239,7 +249,7 @@ static bool write_files(struct setup *setup, const json_t *settings, const struc
     size_t planned = setup->change.file_count;
     if (!installed_agent_create_user(setup))
         return false;
-    if (needs_key && !foreign_stamps_plan_removal(setup, settings, cluster))
+    if (needs_key && !plan_removals(setup, settings, cluster))
         return false;
     bool drops_stamps = setup->change.file_count > planned;
     if (needs_key && !plan_keyring(setup, token))

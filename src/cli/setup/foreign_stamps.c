@@ -1,6 +1,8 @@
-/* Compares the versions file with the tags of a cluster's members (see foreign_stamps.h). */
+/* Compares the versions file with the tags of a cluster's members, and empties the file of cron
+ * records (see foreign_stamps.h). */
 #include "foreign_stamps.h"
 
+#include "cron_protocol.h"
 #include "deploy_stamp.h"
 #include "json_tree.h"
 #include "json_writer.h"
@@ -63,28 +65,33 @@ static bool is_safe_to_write(const char *path)
 }
 
 /* `setting` is the path of a snapshot or a tags file, or NULL. */
-static bool plan_file(struct setup *setup, const json_t *setting, struct span cluster)
+static bool plan_file(struct setup *setup, const json_t *setting, enum foreign_file kind,
+                      struct span cluster)
 {
+    bool is_cron = kind == FOREIGN_CRON_RECORDS;
     SCOPED(file_state_fini) struct file_state file = {};
     BUFFER(name, CHANGE_FILE_SIZE_MAX);
     BUFFER(kept, CHANGE_FILE_SIZE_MAX);
     if (json_string_length(setting) == 0)
         return true;
-    if (!buffer_printf(&name, "%s" VERSIONS_FILE_SUFFIX, json_string_value(setting)))
+    if (!buffer_printf(&name, "%s%s", json_string_value(setting),
+                       is_cron ? CRON_FILE_SUFFIX : VERSIONS_FILE_SUFFIX))
         return buffer_refuse(setup->error, "out of memory");
     const char *path = buffer_text(&name);
     if (!file_state_read(path, &file, setup->error))
         return false;
     if (!(S_ISREG(file.mode) || S_ISLNK(file.mode)) || change_is_planned(&setup->change, path))
         return true;
-    if (filter_entries(&file, cluster, &kept))
+    if (is_cron ? S_ISREG(file.mode) && file.contents.size == 0
+                : filter_entries(&file, cluster, &kept))
         return true;
     if (!is_safe_to_write(path))
-        return buffer_refuse(setup->error,
-                             "%s records deploys that this cluster does not know, which could make "
-                             "its instances outdated; stop the agent, delete that file, and repeat "
-                             "this command",
-                             path);
+        return buffer_refuse(
+            setup->error,
+            "%s records %s; stop the agent, delete that file, and repeat this command", path,
+            is_cron ? "cron jobs that may be those of another cluster"
+                    : "deploys that this cluster does not know, which could make "
+                      "its instances outdated");
     /* A removal would be applied after the new key, and a power cut could come between the two. */
     if (!change_plan_unrecorded(&setup->change, path, buffer_text(&kept), S_IFREG | 0600,
                                 setup->uid, setup->gid))
@@ -93,14 +100,15 @@ static bool plan_file(struct setup *setup, const json_t *setting, struct span cl
     return true;
 }
 
-bool foreign_stamps_plan_removal(struct setup *setup, const json_t *settings, struct span cluster)
+bool foreign_stamps_plan_removal(struct setup *setup, const json_t *settings,
+                                 enum foreign_file kind, struct span cluster)
 {
     static const char *const names[] = {"snapshot_path", "tags_file"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         SCOPED(json_decrefp) json_t *own = installed_agent_setting(setup, names[i], &SPAN_EMPTY);
-        if (!plan_file(setup, json_object_get(settings, names[i]), cluster))
+        if (!plan_file(setup, json_object_get(settings, names[i]), kind, cluster))
             return false;
-        if (!plan_file(setup, own, cluster))
+        if (!plan_file(setup, own, kind, cluster))
             return false;
     }
     return true;

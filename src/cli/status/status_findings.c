@@ -21,14 +21,31 @@ static const char *text_of(const json_t *finding, const char *key)
     return text ? text : "";
 }
 
-bool status_moment(const char *utc, char moment[MOMENT_SIZE])
+constexpr size_t MOMENT_SIZE = 48;
+
+/* Formats a time of the agent's report in local time, with `dated` unless that is today. Returns false
+ * if `utc` is NULL or no time. */
+static bool format_time(const char *utc, const char *plain, const char *dated,
+                        char text[MOMENT_SIZE])
 {
     struct tm then = {}, today;
     time_t now = time(NULL), parsed = utc_time_parse(text_or_empty(utc));
     if (parsed == 0 || !localtime_r(&parsed, &then) || !localtime_r(&now, &today))
         return false;
-    strftime(moment, MOMENT_SIZE, then.tm_yday == today.tm_yday ? "%T" : "%T on %F", &then);
-    return true;
+    bool is_today = then.tm_yday == today.tm_yday && then.tm_year == today.tm_year;
+    return strftime(text, MOMENT_SIZE, is_today ? plain : dated, &then) > 0;
+}
+
+static bool status_moment(const char *utc, char moment[MOMENT_SIZE])
+{
+    return format_time(utc, "%T", "%T on %F", moment);
+}
+
+void status_write_run(const char *utc, enum text_style style, struct styled_text *text)
+{
+    char moment[MOMENT_SIZE];
+    if (format_time(utc, "%R", "%F %R", moment))
+        styled_printf(text, style, "the run of %s ", moment);
 }
 
 /* Writes the time of a finding, as in " at 03:12:44". An ongoing condition gets " (since 03:12:44)":
@@ -52,9 +69,19 @@ static void write_time(const json_t *finding, struct styled_text *text)
 
 void status_write_what(const json_t *finding, struct styled_text *text)
 {
-    styled_put(text, is_urgent(finding) ? STYLE_BAD : STYLE_WARNING,
-               span_text(text_of(finding, "what")));
-    write_time(finding, text);
+    enum text_style style = is_urgent(finding) ? STYLE_BAD : STYLE_WARNING;
+    struct span what = span_text(text_of(finding, "what"));
+    const char *reason = text_of(finding, "reason");
+    if (!(finding_kind_named(text_of(finding, "kind"))->properties & FINDING_IS_ABOUT_RUN) ||
+        !*reason || !span_ends_with(what, reason)) {
+        styled_put(text, style, what);
+        write_time(finding, text);
+        return;
+    }
+    styled_put(text, style, span_trim_end(span_make(what.data, what.size - strlen(reason)), " "));
+    styled_put(text, style, span_text(": "));
+    status_write_run(text_of(finding, "since"), style, text);
+    styled_put(text, style, span_text(reason));
 }
 
 void status_write_title(const json_t *finding, struct styled_text *text)

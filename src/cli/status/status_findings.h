@@ -14,11 +14,9 @@ bool status_finding_names(const struct status_report *report, enum finding_kind 
 /* Selects the members that a "flapping" finding names. */
 status_filter status_is_flapping;
 
-constexpr size_t MOMENT_SIZE = 48;
-
-/* Writes a time of the agent's report in local time: "03:12:44", or "03:12:44 on 2027-01-08" if that
- * is not today. Returns false if `utc` is NULL or no time. */
-bool status_moment(const char *utc, char moment[MOMENT_SIZE]);
+/* Writes "the run of 03:00 " in local time, or "the run of 2027-01-08 03:00 " if that is not today.
+ * Writes nothing if `utc` is NULL or no time. */
+void status_write_run(const char *utc, enum text_style style, struct styled_text *text);
 
 /* Writes what one finding says and its time. */
 void status_write_what(const json_t *finding, struct styled_text *text);

@@ -238,17 +238,38 @@ static void write_job(const json_t *job, struct styled_text *text)
     styled_end_line(text);
 }
 
+/* Writes a line for a job or one of its runs. Only a run has a start. */
+static void write_cron_line(const json_t *item, enum text_style style, struct styled_text *text)
+{
+    if (!json_object_get(item, "summary"))
+        return;
+    styled_column(text, ADDRESS_COLUMN);
+    status_write_run(json_string_value(json_object_get(item, "started")), style, text);
+    styled_put(text, style, span_text(json_string_value(json_object_get(item, "summary"))));
+    styled_end_line(text);
+}
+
+static bool has_summary_of(const json_t *job, const json_t *run)
+{
+    return json_equal(json_object_get(job, "summary"), json_object_get(run, "summary"));
+}
+
+/* The line that decides the job's state comes first. */
 static void write_cron_job(const json_t *job, struct styled_text *text)
 {
-    char moment[MOMENT_SIZE];
+    const json_t *last = json_object_get(job, "last_run");
+    const json_t *current = json_object_get(job, "current_run");
+    const json_t *first = has_summary_of(job, last) ? last : job;
+    struct span selection = span_text(json_string_value(json_object_get(job, "selection")));
+    if (has_summary_of(job, current))
+        first = current;
     styled_column(text, 2);
     styled_put(text, STYLE_PLAIN, span_text(json_string_value(json_object_get(job, "name"))));
-    styled_column(text, ADDRESS_COLUMN);
-    if (status_moment(json_string_value(json_object_get(job, "time")), moment))
-        styled_printf(text, STYLE_PLAIN, "%s: ", moment);
-    styled_put(text, status_level_style(status_level_of(job, LEVEL_UNKNOWN)),
-               span_text(json_string_value(json_object_get(job, "summary"))));
-    styled_end_line(text);
+    styled_put(text, STYLE_PLAIN, span_text(selection.size > 0 ? " " : ""));
+    styled_put(text, STYLE_FAINT, selection);
+    write_cron_line(first, status_level_style(status_level_of(job, LEVEL_UNKNOWN)), text);
+    write_cron_line(current == first ? NULL : current, STYLE_PLAIN, text);
+    write_cron_line(last == first ? NULL : last, STYLE_PLAIN, text);
 }
 
 static void write_job_warning(const json_t *warning, struct styled_text *text)

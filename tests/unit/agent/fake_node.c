@@ -600,9 +600,8 @@ void serf_set_vacancy(struct serf *serf, struct span name, uint32_t vacancy)
     (void)serf, (void)name, (void)vacancy;
 }
 
-uint32_t serf_send_note(struct serf *, uint64_t, struct span, struct span)
+void serf_send_note(struct serf *, uint64_t, struct span, struct span)
 {
-    return 0;
 }
 
 /* There is no other member to ask. */

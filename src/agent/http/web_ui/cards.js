@@ -1,5 +1,5 @@
 // The cards of the services, the jobs and the cron jobs, and the facts about the agent itself.
-import {atMoment} from "./clock.js";
+import {runOf} from "./clock.js";
 import {cluster} from "./cluster.js";
 import {$, brief, data, make, mark, pairs, setText, update} from "./dom.js";
 import {reasonLines} from "./reasons.js";
@@ -30,11 +30,17 @@ function serviceCard(service) {
               make("span", "quiet", instances ? detail : ""), ...detail ? reasonLines(name) : [], ...versionLines(service));
 }
 
-/** A click opens the details of its owner, which has the output.
+/** The line that decides the job's state comes first. A click opens the member that the first run names, which has the output.
  * @param {CronJob} job */
-function cronCard({name, level, owner, time, summary}) {
-  return data(make("button", "card", mark(MARKS[level], make("b", "name", exact(name))), make("span", "", summary),
-                   make("span", "quiet", `Called ${atMoment(Date.parse(time))}`)), {card: MARKS[level], member: owner});
+function cronCard({name, selection, state, level, summary, last_run: last, current_run: current}) {
+  const runs = (state === "failed" || state === "interrupted" ? [last, current] : [current, last]).filter(run => run !== null);
+  const lines = [...state === "overdue" || state === "expected" ? [summary] : [],
+    ...runs.map(run => `${runOf(Date.parse(run.started))} ${run.summary}`)];
+  const member = runs[0]?.member, isLink = cluster.members.has(member);
+  return data(make(isLink ? "button" : "div", "card", mark(MARKS[level], make("b", "name", exact(name))),
+                   ...selection ? [make("span", "quiet", exact(selection))] : [],
+                   ...lines.map((line, place) => make("span", place === 0 ? "" : "quiet", line[0].toUpperCase() + line.slice(1)))),
+              {card: MARKS[level], ...isLink ? {member} : {}});
 }
 
 /** @type {<Item>(kind: string, items: Item[], makeCard: (item: Item) => HTMLElement) => void} */

@@ -33,6 +33,13 @@ export const shortMoment = time => isOld(time) ? dayText(time) : secondText(time
 export const moment = time =>
   isNaN(time) ? "" : `${isOld(time) ? `${dayText(time)}, ${minuteText(time)}` : secondText(time)} ${zone(time)}`;
 
+/** Returns "the run of 03:00 UTC", with the date unless that is today.
+ * @param {number} time */
+export function runOf(time) {
+  const isToday = dayText(time) === dayText(lastAnswer() + Date.now() - cluster.answeredAt);
+  return `the run of ${isToday ? "" : `${dayText(time)}, `}${minuteText(time)} ${zone(time)}`;
+}
+
 /** @param {number} time */
 export const atMoment = time => (isOld(time) ? "on " : "at ") + moment(time);
 

@@ -1,6 +1,6 @@
 // The headline, and the findings below it. The agent decides the level (verdict.h), so the headline
 // agrees with the cards and with `serf status`. The page only adds whether the agent answers.
-import {atMoment, lastAnswer, moment} from "./clock.js";
+import {atMoment, lastAnswer, moment, runOf} from "./clock.js";
 import {SIMILAR, UNGROUPED, cluster, groupBy, isCurrent} from "./cluster.js";
 import {$, data, make, mark, setText, update} from "./dom.js";
 import {reasonLines} from "./reasons.js";
@@ -9,6 +9,7 @@ import {expandButton, expanded} from "./view.js";
 
 // The build fills these in from finding_kinds.c.
 const INCIDENTS = "{{FINDING_IS_INCIDENT}}".split(" "), RECURRING = "{{FINDING_IS_RECURRING}}".split(" ");
+const ABOUT_RUNS = "{{FINDING_IS_ABOUT_RUN}}".split(" ");
 
 /** The same as members_label in finding_kinds.c.
  * @type {Record<string, string>} */
@@ -22,9 +23,10 @@ const EXPLAINED_BY = {"service-failing": "failing", "check-failing": "failing", 
 const NAMES = 8;
 
 /** @param {Finding} finding */
-function sentence({kind, what, since, last}) {
+function sentence({kind, what, since, last, reason}) {
   if (!since) return what;
   const time = Date.parse(since);
+  if (ABOUT_RUNS.includes(kind) && reason && what.endsWith(reason)) return `${what.slice(0, -reason.length - 1)}: ${runOf(time)} ${reason}`;
   if (RECURRING.includes(kind)) return `${what}, last at ${moment(time)}`;
   if (last) return `${what} between ${moment(time)} and ${moment(Date.parse(last))}`;
   return INCIDENTS.includes(kind) ? `${what} ${atMoment(time)}` : `${what} (since ${moment(time)})`;

@@ -14,7 +14,8 @@ interface Service {
   catch_up_warning?: string; deploys?: {version: string; member: string}[];
 }
 
-interface CronJob { name: string; level: Level; owner: string; time: string; summary: string }
+interface CronRun { member: string; started: string; summary: string }
+interface CronJob { name: string; selection: string; state: string; level: Level; summary: string; last_run: CronRun | null; current_run: CronRun | null }
 
 interface StatusReport {
   name: string; time: string; since: string; revision: number; members_revision: number;

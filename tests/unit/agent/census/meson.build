@@ -1,4 +1,4 @@
-foreach name : ['cron_table', 'member_history']
+foreach name : ['member_history']
   test('test_' + name,
     executable('test_agent_' + name, 'test_' + name + '.c', dependencies: [metrics, cmocka]),
     suite: 'census')

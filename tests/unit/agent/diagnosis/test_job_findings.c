@@ -55,7 +55,7 @@ static void expect_after(uint32_t seconds, const char *expected)
     SCOPED(findings_fini) struct findings findings = {};
     BUFFER(text, 4096);
     now += seconds * NANOSECONDS_PER_S;
-    assert_true(job_census_take(&census, NULL, expectations, NULL, now));
+    assert_true(job_census_take(&census, NULL, expectations, now));
     find_job_problems(&(struct diagnose_input){.jobs = &census}, &findings);
     find_slow_stops(&(struct diagnose_input){.jobs = &census}, &findings);
     for (size_t i = 0; i < findings.count; i++)
