@@ -13,6 +13,7 @@ from agents import OURS, environment, run
 from chart import HELMS
 from kube_objects import selects
 from manifests import must, parse, pod_of, problems, tool
+from manual import code_block
 from sidecar import KEY, SIDECAR_COMPONENT, user_workload, variables_of, write_application
 from sidecar_routes import KEYRING, KEYRING_SECRET, ROTATION_COMPONENT, VARIABLE, VARIABLE_SECRET, Kustomize, LibraryChart
 
@@ -87,6 +88,13 @@ def test_the_chart_s_job_also_has_the_global_pull_secrets(tmp_path: Path, shared
     chart.values["cserf-sidecar"]["encryption"]["rotation"]["pod"] = {"imagePullSecrets": own}
     pod = pod_of(only(chart.objects(), "CronJob"))["spec"]
     assert pod.get("imagePullSecrets", []) == [{"name": name} for name in names]
+
+
+def test_the_manual_s_patch_gives_the_component_s_job_a_pull_secret(tmp_path: Path) -> None:
+    application = Kustomize(tmp_path, key=VARIABLE)
+    application.add_rotation()
+    application.extend(**parse(code_block("sidecar.md", "/imagePullSecrets"))[0])
+    assert only(application.objects(), "ServiceAccount")["imagePullSecrets"] == [{"name": "team-registry"}]
 
 
 def test_the_chart_s_cron_jobs_have_valid_and_distinct_names_for_the_longest_releases(tmp_path: Path) -> None:

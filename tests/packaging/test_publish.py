@@ -13,8 +13,9 @@ from pathlib import Path
 import pytest
 
 from agents import REPOSITORY
+from chart import OLDER, needs_older
 from containers import version
-from manifests import containers_of, parse
+from manifests import TOOLS, containers_of, parse
 from namespace import can_switch_user
 from registry import PASSWORD, USER, Registry, require_registry
 
@@ -88,8 +89,10 @@ def checkout(request: pytest.FixtureRequest, private_network: None, tmp_path: Pa
     shutil.rmtree(f"/run/{tmp_path.name}", ignore_errors=True)
 
 
-def test_the_published_charts_name_the_image_and_a_second_run_changes_nothing(checkout: Checkout) -> None:
+@pytest.mark.parametrize("helm", ["helm", pytest.param(OLDER, marks=[needs_older, pytest.mark.slow])])
+def test_the_published_charts_name_the_image_and_a_second_run_changes_nothing(checkout: Checkout, helm: str) -> None:
     registry = checkout.registry
+    (checkout.programs / "helm").symlink_to(TOOLS / "bin" / helm)
     registry.log_in()
     output = checkout.publish()
     assert f"for linux/{NATIVE}" in output and f'version: {version()}, repository: "oci://{registry.name}"' in output
