@@ -1,5 +1,5 @@
-"""A job that is due every minute, under real cron and under a systemd timer at its default accuracy, goes through a deploy, a reboot,
-a crash of its owner and a run by hand. The files are those of examples/jobs. It takes about eight minutes."""
+"""A job that is due every minute, under real cron and under a systemd timer at its default accuracy, goes through a deploy,
+a reboot, a crash of its owner and a run by hand. The files are those of examples/jobs. It takes about eight minutes."""
 
 import json
 import time
@@ -30,7 +30,8 @@ def schedule(machine, has_cron):
     machine.must("sudo systemctl enable --now report.timer")
     if has_cron:
         machine.must("sudo apt install -y cron")
-        machine.write("/etc/cron.d/report", example("report.cron").replace("0 3 * * *", "* * * * *").rstrip() + " report $(date +\\%s)\n")
+        line = example("report.cron").replace("0 3 * * *", "* * * * *").rstrip()
+        machine.write("/etc/cron.d/report", line + " report $(date +\\%s)\n")
 
 
 def runs(site):
@@ -41,12 +42,14 @@ def runs(site):
 
 def wait_next_minute(site):
     minute = int(time.time() // 60) + 1
-    wait_until(lambda: ((seen := runs(site))["report", minute] and seen["timed", minute], seen), "both jobs have run again", timeout_after(120))
+    wait_until(lambda: ((seen := runs(site))["report", minute] and seen["timed", minute], seen), "both jobs have run again",
+               timeout_after(120))
     return minute
 
 
 def owners(site):
-    names = {job["owner"] for job in json.loads(site.lb.run("sudo serf status -format=json").stdout)["cron_jobs"] if job["name"] == "report"}
+    jobs = json.loads(site.lb.run("sudo serf status -format=json").stdout)["cron_jobs"]
+    names = {job["owner"] for job in jobs if job["name"] == "report"}
     return [web for web in site.webs if web.name in names]
 
 
