@@ -199,11 +199,13 @@ TEST(a_call_gives_up_if_another_member_starts_a_run_while_it_waits)
 
 TEST(of_two_members_that_claim_at_once_the_arbiter_lets_one_run)
 {
-    start((struct world_options){});
-    plan_calls(FIRST, 0, 0b110);
-    world_run_until(FIRST + MINUTE);
-    assert_int_equal(strlen(runners()), 1);
-    world_end();
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        start((struct world_options){.seed = seed});
+        plan_calls(FIRST, 0, 0b110);
+        world_run_until(FIRST + MINUTE);
+        assert_int_equal(strlen(runners()), 1);
+        world_end();
+    }
 }
 
 TEST(a_run_whose_agent_restarts_is_waited_for_and_one_whose_machine_is_gone_is_replaced)
@@ -260,7 +262,7 @@ TEST(a_claim_that_has_lain_in_the_socket_of_a_frozen_arbiter_starts_no_run)
     world_plan(NEXT - MINUTE, EVENT_CLOCK, 1, 25 * SECOND);
     world_plan(NEXT - SECOND, EVENT_FREEZE, 0, 1);
     plan_calls(NEXT, 0, 0b010);
-    world_plan(NEXT + 3 * SECOND, EVENT_CRASH, 1, 0);
+    world_plan(NEXT + 3500, EVENT_CRASH, 1, 0);
     plan_calls(NEXT, 4 * SECOND, 0b100);
     world_plan(NEXT + 30 * SECOND, EVENT_FREEZE, 0, 0);
     expect_runners("02");
@@ -316,6 +318,16 @@ TEST(a_run_that_a_reboot_has_ended_is_interrupted_unless_a_later_one_has_succeed
         assert_int_equal(status_on(0, NULL).state, is_repeated ? CRON_SUCCEEDED : CRON_INTERRUPTED);
         world_end();
     }
+}
+
+TEST(a_heartbeat_restores_a_run_that_the_agent_has_forgotten)
+{
+    start((struct world_options){.machines = 1, .length = HOUR});
+    plan_calls(FIRST, 0, ALL);
+    world_plan(FIRST + MINUTE, EVENT_RESTART, 0, 1);
+    world_run_until(FIRST + 2 * MINUTE);
+    assert_true(status_on(0, NULL).is_running);
+    world_end();
 }
 
 TEST(an_agent_that_was_frozen_does_not_blame_its_callers)
