@@ -201,7 +201,9 @@ TEST(of_two_members_that_claim_at_once_the_arbiter_lets_one_run)
 {
     for (uint64_t seed = 0; seed < 8; seed++) {
         start((struct world_options){.seed = seed});
-        plan_calls(FIRST, 0, 0b110);
+        world.network->delay = 40 * NANOSECONDS_PER_MS;
+        plan_calls(FIRST, 0, 0b010);
+        plan_calls(FIRST, 10, 0b100);
         world_run_until(FIRST + MINUTE);
         assert_int_equal(strlen(runners()), 1);
         world_end();
@@ -264,6 +266,8 @@ TEST(a_claim_that_has_lain_in_the_socket_of_a_frozen_arbiter_starts_no_run)
     plan_calls(NEXT, 0, 0b010);
     world_plan(NEXT + 3500, EVENT_CRASH, 1, 0);
     plan_calls(NEXT, 4 * SECOND, 0b100);
+    world_plan(NEXT + 3500, EVENT_SPLIT, 0, 0b001);
+    world_plan(NEXT + 30 * SECOND, EVENT_SPLIT, 0, 0);
     world_plan(NEXT + 30 * SECOND, EVENT_FREEZE, 0, 0);
     expect_runners("02");
 }
