@@ -24,7 +24,7 @@ IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/
                        r"StatefulSet/[^/]+/spec/(serviceName|podManagementPolicy|volumeClaimTemplates/\d+/(metadata|spec)/.*)|"
                        r"Service/[^/]+/spec/clusterIP|(Cluster)?RoleBinding/[^/]+/roleRef/.*|Secret/[^/]+/type")
 # The fields whose paths contain one of these have been corrected or removed since the last release.
-CORRECTED = ()
+CORRECTED = ("/SerfCronJobFailed/annotations/",)  # it now also reports an overdue job
 
 
 @pytest.fixture(scope="module")
