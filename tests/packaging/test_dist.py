@@ -134,6 +134,7 @@ def test_the_workflow_pushes_both_platforms_and_the_charts_and_uploads_every_fil
         output_of("bash", "-ec", workflow["jobs"]["release"]["steps"][-1]["run"], cwd=REPOSITORY, env={
             **registry.environment, "PATH": f"{tmp_path}:{registry.environment['PATH']}", "IMAGE": image,
             "GITHUB_REF_NAME": f"v{VERSION}", "GITHUB_ACTOR": USER, "GH_TOKEN": PASSWORD})
+    registry.must("podman", "untag", image, image)  # The second run has pulled it.
 
     assert registry.contents().keys() == {"cserf", "serf", "cserf-sidecar"}
     index = json.loads(registry.must("skopeo", "inspect", "--raw", f"docker://{image}"))
