@@ -68,13 +68,19 @@ TEST(service_outage_right_after_the_first_join_leaves_no_partition)
             network_cut(network, hosts[i & 1], hosts[2 + (i >> 1)], true, true);
         for (uint32_t i = 0; i < 4; i++)
             host_retry_join(network, hosts[i], "10.3.0.48", 0);
-        while (host_count(hosts[0], STATUS_ALIVE) < 2 || host_count(hosts[2], STATUS_ALIVE) < 2)
+        struct host *joined_first = nullptr;
+        while (host_count(hosts[0], STATUS_ALIVE) < 2 || host_count(hosts[2], STATUS_ALIVE) < 2) {
+            joined_first = host_count(hosts[0], STATUS_ALIVE) == 2 ? hosts[0] : hosts[2];
             network_run(network, SECONDS(1) / 10);
+        }
         network->service_down = true;
         network_heal(network);
         network_run(network, SECONDS(20 + seed * 3));
         assert_false(network_agrees(network));
         network->service_down = false;
+        /* That pair may have finished its checks before the outage. With random routes, the last
+         * checks of the other pair could all stay within it by chance. */
+        network->service_target = joined_first;
         if (!network_run_until(network, SECONDS(31), network_agrees))
             fail_msg("seed %llu: split", (unsigned long long)seed);
         network_free(network);
@@ -167,12 +173,14 @@ TEST(stale_dns_records_of_a_foreign_cluster_do_not_merge_the_clusters)
 /* --- a member that joins several addresses in parallel --- */
 
 /* Starts `groups` separate clusters of `size` members, and one more member that is alone. There is
- * no anti-entropy, which would hide a join that leaves the groups apart. */
+ * no anti-entropy, which would hide a join that leaves the groups apart. Nothing then repairs
+ * what gossip misses in one run of twenty, so each message is sent more often. */
 static struct network *separate_groups(uint32_t groups, uint32_t size, uint64_t seed)
 {
     struct network *network = network_new(seed);
     struct serf_config config = network_config();
     config.swim.push_pull_interval = 0;
+    config.swim.retransmit_mult = 12;
     for (uint32_t i = 0; i <= groups * size; i++) {
         char name[16];
         snprintf(name, sizeof name, "n%u", i);

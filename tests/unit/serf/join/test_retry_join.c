@@ -385,8 +385,9 @@ TEST(member_left_alone_restarts_its_backoff)
     attempts->count = 0;
     network_run(attempts->network, SECONDS(60));
     assert_true(attempts->count > 10);
-    assert_jittered(attempts->at[1] - attempts->at[0], SECONDS(4) / 10);
-    assert_jittered(attempts->at[2] - attempts->at[1], SECONDS(6) / 10);
+    /* The first attempt came with the leave, so these are the second and the third delay. */
+    assert_jittered(attempts->at[1] - attempts->at[0], SECONDS(1) / 2);
+    assert_jittered(attempts->at[2] - attempts->at[1], SECONDS(5) / 8);
     end(attempts);
 }
 
