@@ -21,9 +21,13 @@
  * applies the rule, numbers the run, and *claims* it there.
  *
  * Known limits:
- *  - In a partition, each side runs the job unless -alive is a majority.
+ *  - In a partition, each side runs the job unless -alive is a majority. A new member that
+ *    finds no other running is such a side.
  *  - A job runs twice if its calls fall into different minutes, and its owner is drained or lost
  *    between them.
+ *  - A run is lost if the owner fails after all other members have made their calls, and have left
+ *    it to the owner. That needs timers that fire before the owner's. Letting the earliest member take
+ *    over would double about as many runs as it saves.
  *  - A job that is due several times a minute pauses for up to a minute when it changes members.
  *  - A call on a member without the line can replace the next due run.
  *  - One name must not be called several times in a script.

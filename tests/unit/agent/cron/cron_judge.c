@@ -27,23 +27,16 @@ static void count(unsigned *counter, enum limit limit, const char *what, int64_t
 /* Returns whether a state that events of this kind begin and end held at some time in this span. */
 static bool held_between(enum event_kind kind, int64_t begin, int64_t end)
 {
-    int64_t since[HOSTS_MAX] = {};
-    for (size_t i = 0; i < world.event_count; i++) {
+    int depth = 0;
+    for (size_t i = 0; i < world.event_count && world.events[i].time <= end; i++) {
         const struct event *event = &world.events[i];
         if (event->kind != kind)
             continue;
-        if (event->value != 0 && since[event->machine] == 0)
-            since[event->machine] = event->time;
-        if (event->value == 0 && since[event->machine] != 0 && since[event->machine] <= end &&
-            event->time >= begin)
+        if (event->time >= begin)
             return true;
-        if (event->value == 0)
-            since[event->machine] = 0;
+        depth += event->value != 0 ? 1 : -1;
     }
-    for (size_t i = 0; i < world.machine_count; i++)
-        if (since[i] != 0 && since[i] <= end)
-            return true;
-    return false;
+    return depth > 0;
 }
 
 /* The sides need up to a reconnect interval to meet again. */
@@ -90,7 +83,8 @@ static enum limit limit_of_double(const struct call *first, const struct call *s
 {
     if (had_old_rule(second->began) && (first->request.caller == 0 || second->request.caller == 0))
         return LIMIT_OLD_RULE;
-    if (world.options.alive <= 1 && was_split(first->started, second->started))
+    if (world.options.alive <= 1 &&
+        (second->was_alone || was_split(first->started, second->started)))
         return LIMIT_PARTITION;
     const struct call *latest = latest_run(second);
     if (!in_same_minute(first, second) || !in_same_minute(latest, second))

@@ -8,7 +8,7 @@
 /* The known limits of cron.h, which explain a fault. */
 enum limit {
     LIMIT_NONE,
-    LIMIT_PARTITION,     /* or a frozen machine */
+    LIMIT_PARTITION,     /* or a frozen machine, or a new one that finds no peer running */
     LIMIT_OTHER_MINUTE,  /* the two calls of a doubled run fell into different minutes */
     LIMIT_SAME_MINUTE,   /* another due time or a call by hand had a run in that minute */
     LIMIT_MISSED_A_TURN, /* the owner made no call, and the others none since its last run */

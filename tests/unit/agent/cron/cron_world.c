@@ -176,6 +176,8 @@ static void start_command(struct call *call, struct rpc_cron_response response)
     call->is_hung = call->due == world.options.hung_due && !has_hung;
     has_hung |= call->is_hung;
     call->started = call->machine->last_asked_at = world_now();
+    call->was_alone =
+        world.machine_count > 1 && get_standing(call->machine).reason == STANDING_FIRST;
     call->status = random_below(&world.network->random, 100) < world.options.failing_percent;
     call->request.number = response.number;
     call->request.time = response.time;

@@ -67,6 +67,7 @@ struct call {
     int64_t previous_call;     /* see last_asked_at */
     int status;                /* of the command if it has run, and otherwise of the caller */
     bool was_eligible, was_killed, is_hung, was_frozen, was_joining;
+    bool was_alone; /* when its command started, its agent had never met another member */
     struct rpc_cron request;
     int64_t next_step, away_since;
     uint32_t roll_call;
