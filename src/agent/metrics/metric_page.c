@@ -301,8 +301,8 @@ static void write_job_activities(struct page *page, const struct job_count *job)
             continue;
         write_metadata(
             page, name,
-            "Live members on which each job is waiting, running or stopping; of these, only "
-            "running is reported while it is 0.",
+            "Live members on which each job is waiting, running or stopping. The waiting "
+            "and stopping series are omitted while they are 0.",
             "gauge");
         buffer_printf(page->out, "%s{name=", name);
         write_label(page->out, job->title);
