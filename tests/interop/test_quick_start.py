@@ -80,8 +80,7 @@ def test_the_samples_of_events_are_what_is_printed(start):
     text = (REPOSITORY / "docs/events.md").read_text("utf-8").replace("$ sudo serf", "$ serf")
     for agent in AGENTS:
         start(agent +
-              " -event-handler 'query:uptime=uptime -p' -event-handler 'query:check-disk="
-              '[ $SERF_SELF_NAME = db-1 ] && echo 41% used || { echo /data is full; exit 2; }' "'"
+              " -event-handler 'query:uptime=uptime -p'"
               " -event-handler 'user:set-log-level=[ $SERF_SELF_NAME = db-1 ] || exit 3'")
     samples = [step for block in re.findall(r"```console\n(.*?)```", text, re.DOTALL) for step in steps(block)]
     samples = [(command, output) for command, output in samples if output and command.startswith("serf ")]
