@@ -392,6 +392,35 @@ TEST_F(a_success_threshold_of_the_user_also_applies_after_a_stall, set_up, tear_
     assert_needs_two_passes();
 }
 
+TEST_F(a_success_threshold_of_one_does_not_delay_the_return_after_a_stall, set_up, tear_down)
+{
+    start_passing(STALLING_CHECK(", 'success_threshold': 1"), NULL);
+    time_out_once(10);
+    assert_in_range(answer_once("0"), 0, 100);
+    assert_tags("svc:web=0:passing");
+}
+
+TEST_F(a_failure_threshold_of_the_user_does_not_delay_the_return_after_a_stall, set_up, tear_down)
+{
+    start_passing(STALLING_CHECK(", 'failure_threshold': 3"), NULL);
+    for (int i = 0; i < 3; i++) {
+        assert_tags("svc:web=0:passing");
+        time_out_once(10);
+    }
+    assert_tags("svc:web=0:failing");
+    assert_in_range(answer_once("0"), 0, 100);
+    assert_tags("svc:web=0:passing");
+}
+
+TEST_F(errors_after_a_tolerated_silence_come_at_the_usual_pace_and_need_two_passes, set_up,
+       tear_down)
+{
+    start_passing(STALLING_CHECK(", 'failure_threshold': 2"), NULL);
+    time_out_once(10);
+    assert_in_range(answer_once("3"), 10000, 10100);
+    assert_needs_two_passes();
+}
+
 TEST_F(a_shorter_silence_needs_two_results, set_up, tear_down)
 {
     start_passing("{'check': " HANGING_CHECK(", 'timeout': '9s'") "}", NULL);
