@@ -30,7 +30,7 @@
 #define CUT_OFF_RECENT_NS (2 * CUT_OFF_ROUND_NS)
 #define CUT_OFF_PROOF_NS  (30 * NANOSECONDS_PER_S)
 #define CUT_OFF_LONE_NS   (3 * NANOSECONDS_PER_MINUTE)
-/* Between two probes of the witness by a lone candidate, or by a node that is cut off. */
+/* Between two probes of an unproven witness, and those of a lone candidate or a node that is cut off. */
 #define CUT_OFF_WATCH_NS (10 * NANOSECONDS_PER_S)
 
 /* A node that reaches only the witness again waits this long for its peers, which may have taken its
