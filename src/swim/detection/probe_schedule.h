@@ -30,7 +30,7 @@
 /* An interval is extended by this fraction of its length at each edge, for a tick that is due in
  * it. A tick near an edge would otherwise repeat or skip a target whenever the clocks are
  * adjusted. */
-enum { PROBE_SLACKS_PER_INTERVAL = 10 };
+constexpr uint64_t PROBE_SLACKS_PER_INTERVAL = 10;
 
 /* The values of member_record.probe_turn. */
 enum probe_turn {

@@ -13,7 +13,7 @@
 
 enum { LAST = 13, PEERS = LAST - 1 }; /* the peers are m2 to m`LAST` */
 
-static constexpr uint64_t today = 1800000000; /* in Unix seconds */
+constexpr uint64_t TODAY = 1800000000; /* in Unix seconds */
 
 static struct swim_node *new_node(void)
 {
@@ -85,8 +85,8 @@ static void note_probe(struct gaps *gaps, uint32_t member)
 TEST(the_wall_clock_says_how_many_places_along_the_ring_the_target_is)
 {
     struct swim_node *node = new_node();
-    tick_at(node, S(today) + MS(500));
-    for (uint64_t second = today + 1; second < today + 3 * PEERS; second++)
+    tick_at(node, S(TODAY) + MS(500));
+    for (uint64_t second = TODAY + 1; second < TODAY + 3 * PEERS; second++)
         assert_int_equal(places_to(tick(node), LAST), 1 + second % PEERS);
     swim_node_free(node);
 }
@@ -96,13 +96,13 @@ TEST(the_schedule_follows_an_arrival_and_a_departure_at_once)
     struct swim_node *node = new_node();
     while (node->swim->probe_schedule.owed > 0)
         tick(node);
-    tick_at(node, S(today) + MS(500));
-    for (uint64_t second = today + 1; second < today + PEERS; second++) {
+    tick_at(node, S(TODAY) + MS(500));
+    for (uint64_t second = TODAY + 1; second < TODAY + PEERS; second++) {
         uint32_t last = second % 2 ? LAST + 1 : LAST;
         if (last > LAST)
-            swim_node_receive_alive(node, LAST + 1, (uint32_t)(second - today));
+            swim_node_receive_alive(node, LAST + 1, (uint32_t)(second - TODAY));
         else
-            swim_node_receive_dead(node, LAST + 1, (uint32_t)(second - today), 2);
+            swim_node_receive_dead(node, LAST + 1, (uint32_t)(second - TODAY), 2);
         assert_int_equal(places_to(tick(node), last), 1 + second % (last - 1));
     }
     swim_node_free(node);
@@ -110,7 +110,7 @@ TEST(the_schedule_follows_an_arrival_and_a_departure_at_once)
 
 TEST(the_schedule_follows_a_clock_that_was_stepped_from_the_next_tick_on)
 {
-    static const uint64_t seconds[] = {today, today + 3600, today - 3600, today - 3599, 5};
+    static const uint64_t seconds[] = {TODAY, TODAY + 3600, TODAY - 3600, TODAY - 3599, 5};
     struct swim_node *node = new_node();
     for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
         tick_at(node, S(seconds[i]) + MS(500));
@@ -125,7 +125,7 @@ TEST(a_tick_near_the_edge_of_an_interval_neither_repeats_nor_skips_a_target)
         struct swim_node *node = new_node();
         uint32_t places = 0;
         for (uint64_t i = first; i < 3 * PEERS; i++) {
-            uint64_t wall_clock = i % 2 ? S(today + i) + MS(40) : S(today + i) - MS(40);
+            uint64_t wall_clock = i % 2 ? S(TODAY + i) + MS(40) : S(TODAY + i) - MS(40);
             uint32_t next = places_to(tick_at(node, wall_clock), LAST);
             if (i > first + 1)
                 assert_int_equal(next, places % PEERS + 1);
@@ -138,8 +138,8 @@ TEST(a_tick_near_the_edge_of_an_interval_neither_repeats_nor_skips_a_target)
 TEST(a_tick_that_fires_late_keeps_the_target_of_its_interval)
 {
     struct swim_node *node = new_node();
-    tick_at(node, S(today) + MS(800));
-    for (uint64_t second = today + 1; second < today + 2 * PEERS; second++) {
+    tick_at(node, S(TODAY) + MS(800));
+    for (uint64_t second = TODAY + 1; second < TODAY + 2 * PEERS; second++) {
         swim_node_stall(node, until_tick(node) + (second % 2 ? MS(400) : 0));
         assert_int_equal(places_to(probed_member(node), LAST), 1 + second % PEERS);
     }
@@ -165,7 +165,7 @@ static uint32_t longest_gap(uint64_t phase, int64_t step_ms)
     struct swim_node *node = new_node();
     struct gaps gaps = {};
     for (int64_t probe = 0; probe < 10 * PEERS; probe++)
-        note_probe(&gaps, tick_at(node, S(today) + phase + MS(probe * step_ms)));
+        note_probe(&gaps, tick_at(node, S(TODAY) + phase + MS(probe * step_ms)));
     swim_node_free(node);
     return gaps.longest;
 }
@@ -214,7 +214,7 @@ TEST(every_member_is_probed_within_four_rounds_if_the_list_changes_in_every_inte
     enum { VISITORS = 5 };
     struct swim_node *node = new_node();
     struct gaps gaps = {};
-    core_set_wall_clock(&node->core, S(today));
+    core_set_wall_clock(&node->core, S(TODAY));
     for (uint32_t i = 0; i < 200 * PEERS; i++) {
         uint32_t visitor = LAST + 1 + (uint32_t)random_below(&node->random, VISITORS);
         uint32_t count = core_other_live_count(&node->core);
@@ -233,10 +233,10 @@ TEST(a_newcomer_need_not_wait_for_the_next_round_while_the_clock_stands_still)
     uint32_t probed_early = 0;
     struct swim_node *node = new_node();
     for (uint32_t newcomer = LAST + 1; newcomer <= LAST + 20; newcomer++) {
-        tick_at(node, S(today));
+        tick_at(node, S(TODAY));
         swim_node_receive_alive(node, newcomer, 1);
         while (node->swim->probe_schedule.owed > 0)
-            probed_early += tick_at(node, S(today)) == newcomer;
+            probed_early += tick_at(node, S(TODAY)) == newcomer;
     }
     assert_true(probed_early >= 5); /* the chance is 1 - 1/e in each round */
     swim_node_free(node);
