@@ -56,6 +56,7 @@ struct reachability {
     uint64_t ring_revision;   /* of the member table when `ring` was computed */
     uint64_t heard_at;        /* the latest answer or alert, which shows that our own link works */
     uint64_t peak_round_trip; /* a decaying maximum over the probes; 0 before the first */
+    uint32_t peak_samples;    /* how many probes it covers; saturates */
     uint64_t alerts_full_at;  /* when the token bucket of alerts is full again */
     uint64_t next_turn;       /* the earliest time that is free for a paced ping */
 };

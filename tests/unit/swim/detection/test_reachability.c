@@ -18,7 +18,8 @@ static void start(uint32_t last, uint64_t failover_time)
     config.failover_time = failover_time;
     node = swim_node_new(1, &config);
     node->auto_ack = true;
-    reachability_note_round_trip(node->swim, MS(1));
+    for (int probe = 0; probe < 4; probe++)
+        reachability_note_round_trip(node->swim, MS(1));
     for (uint32_t member = 2; member <= last; member++)
         swim_node_receive_alive_with(node, member, 1, 5 | VSN_FLAG_OVERLAY, "");
     swim_node_run(node, MS(3000));
