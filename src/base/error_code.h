@@ -47,6 +47,7 @@ enum error_code {
     ERROR_AGENT_TIMED_OUT,
     ERROR_AUTH_REQUIRED,
     ERROR_AUTH_INVALID,
+    ERROR_PERMISSION_DENIED,
     ERROR_KEY_NOT_BASE64,
     ERROR_UNSUPPORTED_COMMAND, /* the agent is HashiCorp Serf, or lacks a new command */
     ERROR_QUERIES_UNSUPPORTED, /* the agent's protocol version is too low */

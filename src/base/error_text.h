@@ -10,6 +10,7 @@
 /* The beginning of the Error field of a response. */
 #define ERROR_TEXT_AUTH_REQUIRED       "Authentication required"
 #define ERROR_TEXT_AUTH_INVALID        "Invalid authentication token"
+#define ERROR_TEXT_PERMISSION_DENIED   "Permission denied"
 #define ERROR_TEXT_KEY_NOT_BASE64      "illegal base64 data"
 #define ERROR_TEXT_UNSUPPORTED_COMMAND "Unsupported command"
 #define ERROR_TEXT_QUERIES_UNSUPPORTED "Feature not supported"

@@ -365,7 +365,7 @@ TOKEN = {"fields": b"\x100123456789abcdef\4\12\0\0\1\x1f\x0a", "text": b"serf-to
 
 NIGHT = 1_800_000_000_000
 OLD_RECORD = ["backup", NIGHT, "self", NIGHT, NIGHT, 1, False, "db-1", NIGHT - 9, NIGHT - 9, 5, 1, True, "db-2", 7, NIGHT]
-RECORD = [*OLD_RECORD, "", NIGHT, 0, 1]
+RECORD = [*OLD_RECORD, "", NIGHT, 0, 0, 1]
 
 
 def notes(*each):

@@ -115,7 +115,7 @@ struct cron_job *cron_receive(struct cron *cron, const struct cron_record *recor
 {
     struct cron_job *job = merge(cron, record);
     if (job)
-        cron_runs_track(cron, &job->record);
+        cron_runs_track(cron, job);
     return job;
 }
 
@@ -125,6 +125,7 @@ void cron_publish(struct cron *cron, const struct cron_record *record)
     if (!job)
         return;
     job->is_unannounced = true;
+    job->tracked = job->record.run.number;
     if (cron->announcement.size == 0)
         cron->announce_at = cron->clock.now;
     save(cron);
@@ -235,7 +236,7 @@ static void begin(struct cron *cron, const struct cron_key *key, struct rpc_cron
 {
     struct cron_record record = cron_record_of(cron, key);
     cron_record_add_run(&record, cron_own_name(cron), cron->clock.wall, cron->clock.wall);
-    cron_runs_track(cron, &record);
+    cron_receive(cron, &record);
     cron_publish(cron, &record);
     response->number = record.run.number;
     response->time = record.run.time;

@@ -8,11 +8,12 @@
  * connection, because it outlives a restart of the agent. */
 struct cron_call {
     struct cron_key key;
-    uint64_t caller;   /* its id; 0 for a run that is known only from the record */
-    uint64_t time;     /* of the call */
-    uint64_t number;   /* of its run, or 0 while it waits */
-    uint64_t heard_at; /* its last request, by the wall clock */
-    unsigned silence;  /* upkeeps since then */
+    uint64_t caller;           /* its id; 0 for a run that is known only from the record */
+    uint64_t time;             /* of the call */
+    uint64_t number;           /* of its run, or 0 while it waits */
+    uint64_t heard_at;         /* its last request, by the wall clock */
+    struct cron_result nested; /* of the last younger run that has succeeded meanwhile */
+    unsigned silence;          /* upkeeps since then */
 
     /* While it waits. The times are monotonic, and 0 if that has not happened. */
     uint64_t seen, known; /* when it began: the job's `seen`, and the number of its latest run */
@@ -53,13 +54,19 @@ void cron_rule_take_answer(struct cron *cron, struct span member, struct span na
 
 /* --- cron_runs.c --- */
 
-/* Notes the run of a record if it is on this member, and no call is known for it. It has just been
+/* Notes a new run in a record if it is on this member. It has just been
  * granted, or was started before the agent restarted. */
-void cron_runs_track(struct cron *cron, const struct cron_record *record);
+void cron_runs_track(struct cron *cron, struct cron_job *job);
 
 /* Returns such a run of the call with this name and time, or NULL. */
 struct cron_call *cron_runs_find_unattended(const struct cron *cron, const char *name,
                                             uint64_t time);
+
+/* Returns the oldest run of this job that is going on here, or NULL. */
+struct cron_call *cron_runs_oldest(const struct cron *cron, const struct cron_key *key);
+
+/* Returns whether a run with this name lacks a recent heartbeat, as after a reboot. */
+bool cron_runs_are_in_doubt(const struct cron *cron, const char *name);
 
 /* Handles CRON_HEARTBEAT and CRON_END. */
 void cron_runs_continue(struct cron *cron, const struct cron_key *key,

@@ -198,12 +198,15 @@ uint32_t cron_notes_ask(struct cron *cron, const struct cron_record *record, uin
     return send_to_some(cron, &note, span_text(record->run.member), count);
 }
 
-/* The two names at the end mark the note as an answer, which may have no record. */
+/* The two names at the end mark the note as an answer, which may have no record. The asker fails if
+ * it hears that a run is going on here, so it gets no answer until that is certain. */
 static void answer_question(struct cron *cron, struct span member, struct span question)
 {
     char name[CRON_NAME_SIZE];
     BUFFER(note, NOTE_SIZE_MAX);
     cron_key_shorten(question, name);
+    if (cron_runs_are_in_doubt(cron, name))
+        return;
     for (struct cron_job *job = NULL; (job = cron_table_next_named(&cron->table, name, job));)
         queue_record(cron, member, &note, &job->record);
     if (note.size == 0)

@@ -18,7 +18,7 @@ constexpr uint64_t IN_CHARGE_MS =
 constexpr uint64_t SKEW_MS =
     30'000; /* between two clocks, or else an old run passes for a new one */
 constexpr uint64_t JOIN_MS = 10'000;   /* for which a call waits while its agent is joining */
-constexpr uint64_t SILENT_MS = 15'000; /* longer than it takes to detect a failure */
+constexpr uint64_t SILENT_MS = 25'000; /* to detect a failure, or that a caller has vanished */
 constexpr uint64_t CLAIM_MS = 90'000;
 constexpr uint64_t ASK_MS = 1'000;      /* for which a question waits for all its answers */
 constexpr uint64_t ANSWERED_MS = 3'000; /* for which they are good */
@@ -114,7 +114,9 @@ static void adopt_record(struct decision *decision)
     if (is_listed && !peer_is_selected(&tags, &owner))
         return;
     decision->record.key = decision->call->key;
-    cron_table_merge(&cron->table, &decision->record, cron->clock.wall);
+    struct cron_job *own = cron_table_merge(&cron->table, &decision->record, cron->clock.wall);
+    if (own)
+        own->tracked = own->record.run.number;
     for (size_t i = 0; i < cron->call_count; i++)
         if (cron_key_compare(&cron->calls[i].key, &key) == 0)
             cron->calls[i].key = decision->record.key;
@@ -188,7 +190,7 @@ static enum cron_answer await_turn(struct decision *decision)
     return CRON_DONE;
 }
 
-/* In both cases, no claim could keep a second member from running the job. */
+/* In these cases, no claim could keep a second member from running the job. */
 static enum cron_answer check_recorded(struct decision *decision)
 {
     const struct member_view *first = &decision->first;
@@ -198,6 +200,13 @@ static enum cron_answer check_recorded(struct decision *decision)
             span_equal_text(first->name, decision->record.run.member) ? CRON_SKIP
                                                                       : CRON_SKIP_UNRECORDED,
             "only %s runs it until that member has been upgraded", READABLE_TEXT(first->name));
+    /* The only record of 0.17.0 is another site's, and may have replaced that of this site's run. */
+    const struct cron_job *shared =
+        cron_table_find_without_selection(&decision->cron->table, &decision->record.key);
+    if (shared && decision->record.run.number == 0 && !is_arbiter(decision) &&
+        shared->record.run.time / MINUTE_MS == decision->call->time / MINUTE_MS)
+        return ANSWER(decision, CRON_SKIP, "only %s runs it in this minute",
+                      READABLE_TEXT(decision->arbiter.name));
     if (cron_table_has_space(&decision->cron->table, &decision->record.key))
         return CRON_DONE;
     return ANSWER(decision, is_arbiter(decision) ? CRON_RUN_UNRECORDED : CRON_SKIP_UNRECORDED,
@@ -273,6 +282,8 @@ static enum cron_answer claim(struct decision *decision)
     if (cron_record_is_running(record) && !cron_is_own(cron, &record->run))
         record->result = cron_run_interrupted(&record->run);
     cron_record_add_run(record, decision->self.name, call->time, cron->clock.wall);
+    const struct cron_call *oldest = cron_runs_oldest(cron, &call->key);
+    record->overlap_since = oldest ? oldest->time : 0;
     call->claimed_at = decision->now;
     cron_notes_claim(cron, decision->arbiter.name, previous, record);
     decision->wait = !is_arbiter(decision);

@@ -50,6 +50,8 @@ static bool describe_record(const struct cron_view *view, const struct cron_reco
                                    .succeeded = record->succeeded};
     if (!cron_key_has_selection(&record->key))
         *status->key.selection = '\0';
+    if (status->is_running && record->overlap_since > 0)
+        status->latest.time = record->overlap_since;
     if (!status->is_running || record->result.ended > record->forgotten)
         status->result = record->result;
     if (status->is_running && cron_run_is_abandoned(&record->run, view->serf)) {

@@ -27,7 +27,8 @@ enum cron_state {
 struct cron_status {
     struct cron_key key; /* the selection is empty if it is unknown */
     enum cron_state state;
-    struct cron_run latest; /* its number is 0 if the job has not run */
+    /* Its number is 0 if the job has not run. Its time is that of the oldest run that is going on. */
+    struct cron_run latest;
     bool is_running;
     struct cron_result result; /* its number is 0 if no run has ended */
     uint64_t succeeded;

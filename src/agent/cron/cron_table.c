@@ -12,7 +12,7 @@
 
 constexpr uint64_t LIFETIME_MS = CRON_RECORD_DAYS * UINT64_C(86'400'000);
 constexpr uint64_t ABANDONED_NS = 30 * NANOSECONDS_PER_S;
-constexpr uint32_t FIELDS = 20;
+constexpr uint32_t FIELDS = 21;
 constexpr uint32_t FIELDS_WITHOUT_SELECTION = 16;
 
 /* --- the table --- */
@@ -165,12 +165,20 @@ struct cron_job *cron_table_merge(struct cron_table *table, const struct cron_re
     if (!job)
         return insert(table, record);
     struct cron_record *own = &job->record;
-    if (is_later(&record->run, record->run.time, &own->run, own->run.time))
+    if (is_later(&record->run, record->run.time, &own->run, own->run.time)) {
         own->run = record->run;
+        own->overlap_since = record->overlap_since;
+    } else if (!is_later(&own->run, own->run.time, &record->run, record->run.time)) {
+        own->overlap_since = cron_later(own->overlap_since, record->overlap_since);
+    }
+    own->forgotten = cron_later(own->forgotten, record->forgotten);
+    /* 0.17.0 combines the run of one site with the result of another. */
+    if (cron_key_has_selection(&own->key) && !cron_key_has_selection(&record->key) &&
+        strcmp(record->result.run.member, own->run.member) != 0)
+        return job;
     if (is_later(&record->result.run, record->result.ended, &own->result.run, own->result.ended))
         own->result = record->result;
     own->succeeded = cron_later(own->succeeded, record->succeeded);
-    own->forgotten = cron_later(own->forgotten, record->forgotten);
     return job;
 }
 
@@ -221,6 +229,7 @@ void cron_record_write(const struct cron_record *record, uint64_t seen, struct b
     msgpack_write_raw_text(out, record->key.selection);
     msgpack_write_unsigned(out, record->result.ended);
     msgpack_write_unsigned(out, record->forgotten);
+    msgpack_write_unsigned(out, record->overlap_since);
     msgpack_write_unsigned(out, seen);
 }
 
@@ -274,7 +283,8 @@ bool cron_record_read(struct msgpack_reader *reader, struct cron_record *record,
         return result->ended <= CRON_NUMBER_MAX;
     return count >= FIELDS && read_text(reader, record->key.selection, CRON_NAME_SIZE) &&
            read_number(reader, &result->ended) && read_number(reader, &record->forgotten) &&
-           read_number(reader, seen) && skip(reader, count - FIELDS);
+           read_number(reader, &record->overlap_since) && read_number(reader, seen) &&
+           skip(reader, count - FIELDS);
 }
 
 /* --- runs --- */
@@ -285,6 +295,7 @@ void cron_record_add_run(struct cron_record *record, struct span member, uint64_
     struct cron_run *run = &record->run;
     run->number = cron_later(cron_later(run->number, record->forgotten) + 1, now);
     run->time = time;
+    record->overlap_since = 0;
     snprintf(run->member, sizeof run->member, "%.*s", SPAN_PRINT(member));
 }
 

@@ -43,6 +43,8 @@ struct cron_result {
 struct cron_record {
     struct cron_key key;
     struct cron_run run; /* its member is the job's owner */
+    /* While runs overlap there, the time of the oldest that is still going. Otherwise 0. */
+    uint64_t overlap_since;
     struct cron_result result;
     uint64_t succeeded; /* the time of the latest successful run, or 0 */
     uint64_t forgotten; /* the number up to which `serf run -forget` has retired the runs, or 0 */
@@ -51,7 +53,8 @@ struct cron_record {
 /* A record, and what only this member knows about it. */
 struct cron_job {
     struct cron_record record;
-    uint64_t seen; /* the number of the latest run when the previous local call ended */
+    uint64_t seen;    /* the number of the latest run when the previous local call ended */
+    uint64_t tracked; /* that of the latest run which cron_runs.c knows of */
     bool is_unannounced;
 };
 

@@ -69,11 +69,11 @@ static bool in_same_minute(const struct call *a, const struct call *b)
 static const struct call *latest_run(const struct call *call)
 {
     const struct call *latest = NULL;
-    FOR_EACH_CALL(run)
-    if (run != call && run->started &&
-        run->started <= (call->started ? call->started : call->ended) &&
-        (!latest || run->started > latest->started))
-        latest = run;
+    FOR_EACH_CALL (run)
+        if (run != call && run->started &&
+            run->started <= (call->started ? call->started : call->ended) &&
+            (!latest || run->started > latest->started))
+            latest = run;
     return latest;
 }
 
@@ -94,8 +94,7 @@ static enum limit limit_of_double(const struct call *first, const struct call *s
 
 static void find_overlaps(const struct call *run)
 {
-    FOR_EACH_CALL(other)
-    {
+    FOR_EACH_CALL (other) {
         if (other->machine == run->machine || !is_going(other, run->started) ||
             (other->started == run->started && other > run))
             continue;
@@ -139,10 +138,10 @@ static enum limit limit_of_skip(const struct call *call)
 /* A run that is still going may displace the next one, as it does under systemd. */
 static bool is_displaced(int64_t due)
 {
-    FOR_EACH_CALL(call)
-    FOR_EACH_CALL(run)
-    if (call->due == due && run->due < due && !run->is_hung && is_going(run, call->began))
-        return true;
+    FOR_EACH_CALL (call)
+        FOR_EACH_CALL (run)
+            if (call->due == due && run->due < due && !run->is_hung && is_going(run, call->began))
+                return true;
     return false;
 }
 
@@ -152,8 +151,7 @@ static void judge_lost(int64_t due)
     bool is_told = false;
     if (is_displaced(due))
         return;
-    FOR_EACH_CALL(call)
-    {
+    FOR_EACH_CALL (call) {
         if (call->due != due || !could_run(call))
             continue;
         is_told |= call->status != 0;
@@ -174,8 +172,7 @@ static void judge_due(int64_t due)
 {
     const struct call *first = NULL;
     bool is_owed = false, has_failed = false;
-    FOR_EACH_CALL(call)
-    {
+    FOR_EACH_CALL (call) {
         if (call->due != due)
             continue;
         is_owed |= could_run(call);
@@ -200,13 +197,23 @@ static bool shows(const struct cron_result *result, const struct call *run)
            strcmp(result->run.member, run->machine->host->name) == 0;
 }
 
+/* A success inside an older run may be that of a call which `flock` has turned away. */
+static bool is_nested_success(const struct call *run)
+{
+    FOR_EACH_CALL (older)
+        if (older->machine == run->machine && older->started < run->started &&
+            is_going(older, run->finished) && run->status == 0)
+            return true;
+    return false;
+}
+
 /* Of runs that have overlapped on two members, either may be shown. */
 static bool is_last_result(const struct call *run)
 {
-    FOR_EACH_CALL(other)
-    if (other->finished > run->finished &&
-        (other->machine == run->machine || other->started > run->finished))
-        return false;
+    FOR_EACH_CALL (other)
+        if (other->finished > run->finished && !is_nested_success(other) &&
+            (other->machine == run->machine || other->started > run->finished))
+            return false;
     return run->finished != 0;
 }
 
@@ -217,12 +224,11 @@ static bool tells_the_truth(const struct machine *machine)
     size_t position = 0;
     bool is_running = false, may_be_hidden = false, has_result = false, is_right = false;
     cron_status_next(&view, &position, &status);
-    FOR_EACH_CALL(run)
-    {
+    FOR_EACH_CALL (run) {
         is_running |= is_going(run, world_now());
         may_be_hidden |=
             is_going(run, world_now()) && (run->was_frozen || was_split(run->started, world_now()));
-        has_result |= run->finished != 0;
+        has_result |= run->finished != 0 && !is_nested_success(run);
         is_right |= shows(&status.result, run) && is_last_result(run) &&
                     status.result.has_exited == !run->was_killed &&
                     (run->was_killed || status.result.status == (uint64_t)run->status);
@@ -250,8 +256,7 @@ static void look_at_status(void)
 {
     static int64_t last_fault;
     const struct call *last_started = NULL, *last_finished = NULL;
-    FOR_EACH_CALL(run)
-    {
+    FOR_EACH_CALL (run) {
         last_started = run->started && (!last_started || run->started > last_started->started)
                            ? run
                            : last_started;
@@ -291,8 +296,7 @@ struct verdict judge_history(int64_t last_due)
     verdict = (struct verdict){};
     world.look_at_status = look_at_status;
     world_run_until(NEVER);
-    FOR_EACH_CALL(call)
-    {
+    FOR_EACH_CALL (call) {
         bool is_first = call->due != BY_HAND && call->due <= last_due;
         for (const struct call *earlier = world.calls; is_first && earlier < call; earlier++)
             is_first = earlier->due != call->due;

@@ -303,11 +303,46 @@ TEST(of_runs_that_overlap_on_one_member_the_last_to_end_decides)
     machine_ask(&world.machines[0], &request);
     world_run_until(world_now() + SECOND);
     assert_true(status_on(1, NULL).is_running);
+    assert_int_equal(status_on(1, NULL).result.run.number, 0);
     world_run_until(NEVER);
     assert_int_equal(status_on(1, NULL).state, CRON_FAILED);
     assert_int_equal(status_on(1, NULL).result.run.time, FIRST);
     assert_false(status_on(1, NULL).is_running);
     world_end();
+}
+
+TEST(calls_that_flock_turns_away_do_not_hide_a_run_that_hangs)
+{
+    const struct text_map expected = {&(struct text_pair){(char *)"report", (char *)"3h"}, 1};
+    start((struct world_options){.hung_due = NEXT});
+    for (int64_t due = FIRST; due <= FIRST + 4 * HOUR; due += HOUR)
+        plan_calls(due, 0, ALL);
+    world_run_until(NEVER);
+    assert_int_equal(status_on(1, &expected).state, CRON_OVERDUE);
+    assert_int_equal(status_on(1, &expected).latest.time, NEXT);
+    world_end();
+}
+
+TEST(a_frequent_job_stops_counting_as_running_after_a_reboot_has_ended_one_of_its_runs)
+{
+    start((struct world_options){.length = SECOND});
+    for (int64_t due = FIRST; due < FIRST + 3 * MINUTE; due += 10 * SECOND)
+        plan_calls(due, 0, 0b001);
+    world_plan(FIRST + 500, EVENT_CRASH, 0, 0);
+    world_plan(FIRST + 5 * SECOND, EVENT_BOOT, 0, 0);
+    world_run_until(FIRST + 3 * MINUTE - 5 * SECOND);
+    assert_int_equal(status_on(1, NULL).state, CRON_SUCCEEDED);
+    world_end();
+}
+
+TEST(a_run_that_a_quick_reboot_has_ended_does_not_keep_the_next_one_from_starting)
+{
+    start((struct world_options){.length = 2 * HOUR});
+    plan_calls(FIRST, 0, ALL);
+    world_plan(NEXT - 3 * SECOND, EVENT_CRASH, 0, 0);
+    world_plan(NEXT - SECOND, EVENT_BOOT, 0, 0);
+    plan_calls(NEXT, 0, 0b010);
+    expect_runners("01");
 }
 
 TEST(a_run_that_a_reboot_has_ended_is_interrupted_unless_a_later_one_has_succeeded)

@@ -43,6 +43,7 @@ static struct cron_record random_record(struct random *random)
         record.result = cron_run_interrupted(&record.run);
         record.result.ended += random_below(random, 2);
     }
+    record.overlap_since = random_below(random, 3);
     record.succeeded = random_below(random, 3);
     record.forgotten = random_below(random, 3);
     return record;
@@ -105,6 +106,18 @@ TEST(a_record_without_a_selection_is_no_second_job_and_does_not_cross_sites)
     assert_int_equal(table.count, 2);
     assert_int_equal(table.jobs[0].record.run.number, NIGHT + 3);
     assert_int_equal(table.jobs[1].record.run.number, NIGHT + 2);
+    cron_table_fini(&table);
+}
+
+TEST(a_record_without_a_selection_does_not_bring_the_result_of_another_site)
+{
+    struct cron_table table = {};
+    struct cron_record mixed = record_of("backup", CRON_SELECTION_UNKNOWN, "east-1", NIGHT);
+    add(&table, "backup", "-tag=site=east", "east-1", NIGHT);
+    mixed.result = (struct cron_result){.run = {NIGHT - 1, NIGHT - 1, "west-1"}, .status = 7};
+    assert_int_equal(cron_table_merge(&table, &mixed, NIGHT)->record.result.status, 0);
+    mixed.result.run = mixed.run;
+    assert_int_equal(cron_table_merge(&table, &mixed, NIGHT)->record.result.status, 7);
     cron_table_fini(&table);
 }
 
