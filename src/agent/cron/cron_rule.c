@@ -114,9 +114,7 @@ static void adopt_record(struct decision *decision)
     if (is_listed && !peer_is_selected(&tags, &owner))
         return;
     decision->record.key = decision->call->key;
-    struct cron_job *own = cron_table_merge(&cron->table, &decision->record, cron->clock.wall);
-    if (own)
-        own->tracked = own->record.run.number;
+    cron_table_merge(&cron->table, &decision->record, cron->clock.wall);
     for (size_t i = 0; i < cron->call_count; i++)
         if (cron_key_compare(&cron->calls[i].key, &key) == 0)
             cron->calls[i].key = decision->record.key;

@@ -17,15 +17,26 @@ struct cron_call *cron_runs_find_unattended(const struct cron *cron, const char 
     return NULL;
 }
 
-/* A run that is not new may have ended, while an older one keeps the job running. */
+/* A run that is not new may have ended, while an older one keeps the job running. One that has its
+ * call already was known without a selection. */
 void cron_runs_track(struct cron *cron, struct cron_job *job)
 {
     const struct cron_record *record = &job->record;
     const struct cron_run *run = &record->run;
-    if (run->number > job->tracked && cron_record_is_running(record) && cron_is_own(cron, run))
-        cron_add_call(
-            cron, (struct cron_call){.key = record->key, .time = run->time, .number = run->number});
+    bool is_new = run->number > job->tracked;
     job->tracked = run->number;
+    if (!is_new || !cron_record_is_running(record) || !cron_is_own(cron, run))
+        return;
+    for (size_t i = 0; i < cron->call_count; i++)
+        if (cron->calls[i].number == run->number &&
+            strcmp(cron->calls[i].key.name, record->key.name) == 0 &&
+            (!cron_key_has_selection(&cron->calls[i].key) ||
+             cron_key_compare(&cron->calls[i].key, &record->key) == 0)) {
+            cron->calls[i].key = record->key;
+            return;
+        }
+    cron_add_call(cron,
+                  (struct cron_call){.key = record->key, .time = run->time, .number = run->number});
 }
 
 static struct cron_run run_of(const struct cron *cron, const struct cron_call *call)

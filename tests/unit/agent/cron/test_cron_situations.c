@@ -432,6 +432,17 @@ TEST(an_upgrade_between_two_calls_doubles_no_run_of_a_job_with_a_service)
     expect_runners("00");
 }
 
+TEST(a_run_that_goes_on_through_an_upgrade_is_not_taken_for_interrupted)
+{
+    start((struct world_options){.has_service = true, .has_old_rule = true, .length = HOUR});
+    world_plan(ORIGIN, EVENT_UPGRADE, 2, 0);
+    plan_calls(FIRST, 0, 0b001);
+    plan_calls(FIRST, SECOND, 0b100);
+    world_plan(FIRST + 5 * SECOND, EVENT_UPGRADE, 0, 0);
+    world_plan(FIRST + MINUTE, EVENT_UPGRADE, 1, 0);
+    expect_runners("0");
+}
+
 TEST(while_the_first_by_the_hash_is_on_the_last_release_no_other_member_runs_the_job)
 {
     start((struct world_options){.has_old_rule = true});
