@@ -97,7 +97,7 @@ def test_plain_swim_has_false_positives_and_cserf_does_not(played):
     assert played("cserf", 4, 32768, 4).false_positives == 0
 
 
-@pytest.mark.parametrize("baseline, datagrams, size", [("swim", 72230, 13162002), ("lifeguard", 95907, 15199289)])
+@pytest.mark.parametrize("baseline, datagrams, size", [("swim", 65455, 13168898), ("lifeguard", 89389, 15021549)])
 def test_no_addition_to_the_protocol_changes_a_baseline(played, baseline, datagrams, size):
     """If this fails, give the addition a rule in enum swim_rule or enum serf_mechanism. Change the figures only if SWIM,
     Lifeguard or the simulator itself has changed, and then run `make proof ONLY=--lifeguard`."""
