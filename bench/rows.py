@@ -5,6 +5,7 @@ two programs and take the median, so that whatever else the machine does meets b
 
 import gzip
 import os
+import random
 import signal
 import statistics
 import time
@@ -75,7 +76,7 @@ class Scale:
     leaves: int = 10
     reference_leaves: int = 3
     leave_cutoff: float = 10
-    crashes: int = 7
+    crashes: int = 40
     crash_cutoff: float = 20
     settle_cutoff: float = 60
     rpc_events: int = 50_000
@@ -549,29 +550,35 @@ def starting_rows(bench):
                        f"reference {spread(times[1], scale.start_cutoff)}")
 
 
-def departure_times(bench, program, profile, count, cutoff, how):
-    """How long it took each time until all who knew the agent that ended had heard of it, in a
-    cluster that shrinks to scale.agents; and whether all knew all before. `how`: the signal, and
-    what the others log."""
+def departure_time(cluster, leaver, signal_number, event, cutoff):
+    """Sends the signal to an agent, and returns the seconds until all running agents that knew it have
+    logged the event, or None. The agent has exited when this returns."""
+    cluster.reader.look()
+    viewers = [index for index, agent in enumerate(cluster.agents)
+               if agent is not leaver and agent.process.poll() is None
+               and cluster.reader.event(index, leaver) == b"Join"]
+    leaver.process.send_signal(signal_number)
+    seconds = cluster.reader.wait(
+        lambda reader: all(reader.event(index, leaver) == event for index in viewers), cutoff)
+    try:
+        leaver.wait_exit()
+    except AssertionError:
+        leaver.process.kill()
+        leaver.process.wait()
+    return seconds
+
+
+def leave_times(bench, program, profile, count):
+    """Returns the time of each leave in a cluster that shrinks to scale.agents, and whether the
+    cluster had converged before."""
     scale, times = bench.scale, []
-    signal_number, event = how
     bench.progress(f"{program.kind} {profile}")
     with Cluster(bench.directory, program, scale.agents + count - 1, profile) as cluster:
         agreed = cluster.settle(bench.cutoff(scale.settle_cutoff))
         time.sleep(SETTLE_SECONDS)
-        stay = list(range(len(cluster.agents)))
-        while len(times) < count:
-            leaver = cluster.agents[stay.pop()]
-            cluster.reader.look()
-            who = [index for index in stay if cluster.reader.event(index, leaver) == b"Join"]
-            leaver.process.send_signal(signal_number)
-            times.append(cluster.reader.wait(
-                lambda reader: all(reader.event(index, leaver) == event for index in who),
-                bench.cutoff(cutoff)))
-            try:
-                leaver.wait_exit()
-            except AssertionError:
-                leaver.process.kill()
+        for leaver in cluster.agents[::-1][:count]:
+            times.append(departure_time(cluster, leaver, signal.SIGINT, b"Leave",
+                                        bench.cutoff(scale.leave_cutoff)))
             time.sleep(SETTLE_SECONDS)
     return times, agreed
 
@@ -580,8 +587,7 @@ def leaving_rows(bench):
     scale = bench.scale
     for profile in ("lan", "local"):
         counts = (scale.leaves, min(scale.leaves, scale.reference_leaves))
-        times, agreed = zip(*[departure_times(bench, program, profile, count, scale.leave_cutoff,
-                                              (signal.SIGINT, b"Leave"))
+        times, agreed = zip(*[leave_times(bench, program, profile, count)
                               for program, count in zip(bench.programs, counts)])
         (ours, our_cut), (reference, reference_cut) = [worst(column, scale.leave_cutoff)
                                                        for column in times]
@@ -592,17 +598,33 @@ def leaving_rows(bench):
                        f"{not_whole(bench, agreed)}")
 
 
+def crash_times(bench, program):
+    """Returns the time until each kill was known, and whether the cluster had converged before all
+    of them. Each agent is started again, because Serf's suspicions depend on the cluster's size."""
+    scale, times, agreed = bench.scale, [], True
+    bench.progress(program.kind)
+    with Cluster(bench.directory, program, scale.agents) as cluster:
+        for victim in random.sample(cluster.agents[1:], scale.crashes):
+            agreed &= cluster.settle(bench.cutoff(scale.settle_cutoff))
+            # The random part spreads the kills over the probe interval.
+            time.sleep(SETTLE_SECONDS + random.random())
+            times.append(departure_time(cluster, victim, signal.SIGKILL, b"Failed",
+                                        bench.cutoff(scale.crash_cutoff)))
+            victim.spawn()
+    return times, agreed
+
+
 def crashing_rows(bench):
-    scale = bench.scale
-    times, agreed = zip(*[departure_times(bench, program, "lan", scale.crashes, scale.crash_cutoff,
-                                          (signal.SIGKILL, b"Failed"))
-                          for program in bench.programs])
-    ours, reference = [statistics.median(scale.crash_cutoff if value is None else value
-                                         for value in column) for column in times]
-    yield Row(f"killed agent until {scale.agents} nodes know, median of {scale.crashes}", ours,
-              reference, "s", ratio=1 / 2,
-              note=f"ours {spread(times[0], scale.crash_cutoff)}; "
-                   f"reference {spread(times[1], scale.crash_cutoff)}{not_whole(bench, agreed)}")
+    scale, cutoff = bench.scale, bench.scale.crash_cutoff
+    times, agreed = zip(*[crash_times(bench, program) for program in bench.programs])
+    ours, reference = [[cutoff if value is None else value for value in column] for column in times]
+    what = f"killed agent until {scale.agents} nodes know"
+    yield median_row(f"{what}, median of {scale.crashes}", ours, reference, unit="s", ratio=1 / 2,
+                     note=not_whole(bench, agreed).removeprefix("; "))
+    yield Row(f"{what}, worst of {scale.crashes}", max(ours), max(reference), "s", ratio=1 / 2,
+              ours_cut=None in times[0], reference_cut=None in times[1])
+    yield Row(f"{what}, our worst and Serf's best", max(ours), min(reference), "s", ratio=1,
+              target="less", ours_cut=None in times[0])
 
 
 SCENARIOS = {
