@@ -162,7 +162,17 @@ NODE_TEST(a_reported_round_trip_delays_the_verdict_up_to_a_limit)
 {
     start(3, MS(500));
     alert(2, UINT32_MAX);
-    assert_false(run(false, 800));
+    assert_false(run(false, 1050));
+    assert_true(run(false, 100));
+}
+
+/* The third attempt leaves after two retry intervals, of 42 ms and half a round trip each. */
+NODE_TEST(the_last_attempt_before_a_verdict_has_time_for_its_answer)
+{
+    start(3, MS(500));
+    member_at(&node->core.table, swim_find_member(node->swim, span_text("m2")))->near = 0;
+    alert(2, 200);
+    assert_false(run(false, 2 * (42 + 100) + 200));
     assert_true(run(false, 100));
 }
 
@@ -201,7 +211,7 @@ NODE_TEST(a_near_member_gets_the_short_round_trip_estimate)
     alert(3, 400);
     assert_true(run(false, 150));
     assert_false(swim_node_record(node, 3)->unreachable);
-    run(false, 600);
+    run(false, 800);
     assert_true(swim_node_record(node, 3)->unreachable);
 }
 
