@@ -111,12 +111,11 @@ static struct cron_job *merge(struct cron *cron, const struct cron_record *recor
     return job;
 }
 
-struct cron_job *cron_receive(struct cron *cron, const struct cron_record *record)
+void cron_receive(struct cron *cron, const struct cron_record *record)
 {
     struct cron_job *job = merge(cron, record);
     if (job)
         cron_runs_track(cron, job);
-    return job;
 }
 
 void cron_publish(struct cron *cron, const struct cron_record *record)
@@ -146,11 +145,13 @@ bool cron_restore(struct cron *cron, struct cron_clock clock, struct span conten
     while (msgpack_rest(&reader).size > 0) {
         if (!cron_record_read(&reader, &record, &seen))
             return false;
-        struct cron_job *job = cron_receive(cron, &record);
-        if (job)
-            job->seen = seen;
+        struct cron_job *job = cron_table_merge(&cron->table, &record, clock.wall);
+        if (!job)
+            continue;
+        job->seen = seen;
+        cron_runs_track(cron, job);
+        need_upkeep(cron);
     }
-    cron->is_unsaved = false;
     return true;
 }
 

@@ -28,6 +28,7 @@
  *  - A run is lost if the owner fails after all other members have made their calls, and have left
  *    it to the owner. That needs timers that fire before the owner's. Letting the earliest member take
  *    over would double about as many runs as it saves.
+ *  - A run is doubled if its member crashes, and the network has lost every note about that run.
  *  - A job that is due several times a minute pauses for up to a minute when it changes members.
  *  - A call on a member without the line can replace the next due run.
  *  - One name must not be called several times in a script.

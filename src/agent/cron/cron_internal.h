@@ -30,8 +30,8 @@ bool cron_is_own(const struct cron *cron, const struct cron_run *run);
 /* Returns a copy of the job's record, which has only its key if there is none. */
 struct cron_record cron_record_of(const struct cron *cron, const struct cron_key *key);
 
-/* Merges a record that comes from a peer or from the file. Returns its job, or NULL. */
-struct cron_job *cron_receive(struct cron *cron, const struct cron_record *record);
+/* Merges a record that comes from a peer, or that has been granted. */
+void cron_receive(struct cron *cron, const struct cron_record *record);
 
 /* Merges, announces and saves a record that this member has changed. */
 void cron_publish(struct cron *cron, const struct cron_record *record);

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 const char *const limit_names[LIMITS] = {"none",        "partition",     "other-minute",
-                                         "same-minute", "missed-a-turn", "hung-run",
-                                         "not-joined",  "old-rule"};
+                                         "same-minute", "missed-a-turn", "lost-notes",
+                                         "hung-run",    "not-joined",    "old-rule"};
 
 static struct verdict verdict;
 
@@ -79,6 +79,12 @@ static const struct call *latest_run(const struct call *call)
 
 /* --- doubled runs and overlaps --- */
 
+static bool may_be_unheard_of(const struct call *run)
+{
+    return held_between(EVENT_LOSS, run->started, run->started) &&
+           (!run->machine->is_up || run->machine->booted_at > run->started);
+}
+
 static enum limit limit_of_double(const struct call *first, const struct call *second)
 {
     if (had_old_rule(second->began) && (first->request.caller == 0 || second->request.caller == 0))
@@ -86,6 +92,8 @@ static enum limit limit_of_double(const struct call *first, const struct call *s
     if (world.options.alive <= 1 &&
         (second->was_alone || was_split(first->started, second->started)))
         return LIMIT_PARTITION;
+    if (may_be_unheard_of(first))
+        return LIMIT_LOST_NOTES;
     const struct call *latest = latest_run(second);
     if (!in_same_minute(first, second) || !in_same_minute(latest, second))
         return LIMIT_OTHER_MINUTE;
@@ -140,7 +148,7 @@ static bool is_displaced(int64_t due)
 {
     FOR_EACH_CALL (call)
         FOR_EACH_CALL (run)
-            if (call->due == due && run->due < due && !run->is_hung && is_going(run, call->began))
+            if (call->due == due && run->due != due && !run->is_hung && is_going(run, call->began))
                 return true;
     return false;
 }
@@ -244,6 +252,8 @@ static bool tells_the_truth(const struct machine *machine)
 /* Records live only on the members, so all that knew of a run may be gone. */
 static bool is_remembered(const struct call *run)
 {
+    if (may_be_unheard_of(run))
+        return false;
     for (const struct machine *each = world.machines; each < world.machines + world.machine_count;
          each++)
         if (each->has_agent &&

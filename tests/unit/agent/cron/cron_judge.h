@@ -12,6 +12,7 @@ enum limit {
     LIMIT_OTHER_MINUTE,  /* the two calls of a doubled run fell into different minutes */
     LIMIT_SAME_MINUTE,   /* another due time or a call by hand had a run in that minute */
     LIMIT_MISSED_A_TURN, /* the owner made no call, and the others none since its last run */
+    LIMIT_LOST_NOTES,    /* a run began under packet loss, and its machine went down */
     LIMIT_HUNG,
     LIMIT_NOT_JOINED, /* the agent has restarted while its peers are down */
     LIMIT_OLD_RULE,   /* a member of 0.17.0 took part */

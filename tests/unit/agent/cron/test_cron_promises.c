@@ -65,10 +65,10 @@ static const char *const histories[] = {BOTH("deploys restarts crashes scaling")
 constexpr size_t HISTORIES = sizeof histories / sizeof *histories;
 
 /* One seed in so many meets each limit. `make search` fails if one is far more frequent. */
-static const unsigned rates[LIMITS] = {[LIMIT_PARTITION] = 80,   [LIMIT_OTHER_MINUTE] = 35,
-                                       [LIMIT_SAME_MINUTE] = 50, [LIMIT_MISSED_A_TURN] = 50,
-                                       [LIMIT_HUNG] = 70,        [LIMIT_NOT_JOINED] = 500,
-                                       [LIMIT_OLD_RULE] = 500};
+static const unsigned rates[LIMITS] = {[LIMIT_PARTITION] = 80,    [LIMIT_OTHER_MINUTE] = 35,
+                                       [LIMIT_SAME_MINUTE] = 50,  [LIMIT_MISSED_A_TURN] = 50,
+                                       [LIMIT_LOST_NOTES] = 3000, [LIMIT_HUNG] = 70,
+                                       [LIMIT_NOT_JOINED] = 500,  [LIMIT_OLD_RULE] = 500};
 
 static uint64_t setting(const char *name, uint64_t otherwise)
 {

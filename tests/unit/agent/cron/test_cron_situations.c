@@ -171,6 +171,7 @@ TEST(what_an_agent_has_seen_survives_its_restart)
     start((struct world_options){});
     plan_calls(FIRST, 0, ALL);
     world_plan(FIRST + MINUTE, EVENT_RESTART, 1, 0);
+    world_plan(FIRST + MINUTE + 10 * SECOND, EVENT_RESTART, 1, 0);
     plan_calls(NEXT, 0, 0b010);
     expect_runners("01");
 }
