@@ -72,7 +72,7 @@ TEST_F(every_key_has_a_variable, set_up, tear_down)
             name[n] = (char)(key->name[k] == '.'                          ? '_'
                              : key->name[k] >= 'a' && key->name[k] <= 'z' ? key->name[k] - 32
                                                                           : key->name[k]);
-        const char *value = samples[key->type];
+        const char *value = strcmp(key->name, "expect_cron_jobs") ? samples[key->type] : "x=1h";
         assert_int_equal(agent_config_load(&nothing, 1, argv, &error), CONFIG_OK);
         if (key->type == CONFIG_BOOL && *(const bool *)agent_config_value(key, &nothing))
             value = "false";

@@ -111,7 +111,7 @@ TEST_F(the_number_of_names_is_limited, set_up, tear_down)
     expect_refusal("{\"expect_jobs\": [\"x\"]}", "it has 1001 names, and the limit is 1000");
 }
 
-TEST(a_cron_job_is_expected_within_a_positive_time_that_its_record_outlasts)
+TEST_F(a_cron_job_is_expected_within_a_positive_time_that_its_record_outlasts, set_up, tear_down)
 {
     assert_true(load("{\"expect_cron_jobs\": {\"backup\": \"25h\", \"monthly\": \"35d\"}}"));
     assert_string_equal(text_map_find(&config.expect_cron_jobs, span_text("backup")), "25h");
