@@ -8,6 +8,7 @@ PRELUDE = """
         import asyncio, functools, threading, time, cserf
 
         cluster, gate, calls = cserf.connect(standalone=True), threading.Event(), []
+        slow_s, cserf._answerers.SLOW_S = cserf._answerers.SLOW_S, 600  # A blocked call stands for a quick one.
 
         def blocked(query):
             calls.append((query.text, threading.get_ident()))
@@ -39,6 +40,47 @@ def test_a_burst_for_plain_answerers_is_answered_whole_by_four_threads():
 
         asyncio.run(main())
     """) == (["60 4"], "")
+
+
+def test_a_burst_for_a_slow_answerer_gets_more_threads_which_end_afterward():
+    assert run_script("python", None, PRELUDE + """
+        async def main():
+            cserf._answerers.SLOW_S = slow_s
+            cluster.answer("report", blocked)
+            burst = asyncio.gather(*(cluster.aask("report", timeout=600) for _ in range(30)))
+            await until(lambda: len(calls) == 30)
+            gate.set()
+            print(sum(response.text == "answer" for response, in await burst))
+            await until(lambda: sum(thread.ident in {ident for _, ident in calls} for thread in threading.enumerate()) <= 4)
+
+        asyncio.run(main())
+    """) == (["30"], "")
+
+
+def test_plain_answerers_that_send_queries_do_not_wait_for_themselves():
+    assert run_script("python", None, PRELUDE + """
+        def count_down(query):
+            left = int(query.text)
+            return cluster.ask("count", str(left - 1), timeout=600)[0].text if left else "zero"
+
+        cserf._answerers.SLOW_S = slow_s
+        cluster.answer("count", count_down)
+        print(cluster.ask("count", "8", timeout=600)[0].text)
+    """) == (["zero"], "")
+
+
+def test_an_answerer_that_hangs_takes_at_most_63_threads_and_leaves_one_to_the_others():
+    assert run_script("python", None, PRELUDE + """
+        async def main():
+            cserf._answerers.SLOW_S = 0
+            cluster.answer("report", blocked)
+            cluster.answer("version", lambda query: "v2")
+            await queue("report", "x" * 80)
+            await until(lambda: len(calls) >= 63)
+            print((await cluster.aask("version", timeout=600))[0].text, len(calls))
+
+        asyncio.run(main())
+    """) == (["v2 63"], "")
 
 
 def test_a_blocked_answerer_leaves_a_thread_to_the_others():

@@ -1,8 +1,10 @@
 """The application's answerers, which run beside each other so that a slow answer delays no other query.
 
 Plain functions share a few threads. Django and others keep a database connection for each thread, so
-with many threads, a burst of queries to all workers would use up the database's connections. A coroutine
-has no such state, so whatever is awaited gets a larger pool.
+with many threads, a burst of queries to all workers would use up the database's connections. But a few
+threads cannot keep up with a slow answerer, and answerers that ask each other would wait for themselves.
+A call therefore stops counting once it is slow, and the threads that this adds end as soon as they are idle.
+A coroutine has no such state, so whatever is awaited gets all threads at once.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ import contextlib
 import inspect
 import threading
 import time
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
@@ -19,9 +21,9 @@ from typing import Any, NamedTuple
 from ._listeners import QUEUED_CALLS_MAX, Registry
 from ._threads import Callback, lock, log, spawn_soon
 
-PLAIN_ANSWERS_MAX = 4
-PLAIN_SHARE_MAX = 3  # for one answerer, so that it cannot block the others
-ASYNC_ANSWERS_MAX = 64
+THREADS_MAX = 64  # in each pool
+PLAIN_QUICK_MAX = 4  # calls that have been running for less than SLOW_S
+SLOW_S = 0.25
 # The default timeout of ask(). Once a call has waited this long, the newest goes first. Otherwise, an
 # answerer that has fallen behind would only ever answer queries that have ended.
 BACKLOG_S = 5
@@ -32,15 +34,26 @@ class Task(NamedTuple):
     queued_at: float
 
 
+class Call(NamedTuple):
+    answerer: Callback
+    slow_at: float
+
+
+def _has_room(calls: list[Call], limit: int, answerer: Callback) -> bool:
+    """No answerer may take the last place, so that it cannot block the others."""
+    return len(calls) < limit and sum(call.answerer is answerer for call in calls) < limit - 1
+
+
 class Pool:
     """Threads that are added as needed, and that serve the answerers in turn. Callers hold the lock."""
 
-    def __init__(self, threads_max: int, share_max: int) -> None:
-        self._threads_max, self._share_max = threads_max, share_max
+    def __init__(self, quick_max: int) -> None:
+        self._quick_max = quick_max
         self._queues: dict[Callback, deque[Task]] = {}  # only those that are not empty
-        self._running: Counter[Callback] = Counter()
+        self._running: list[Call] = []  # the oldest first
         self._changed = threading.Condition(lock)
         self._threads = 0
+        self._has_timer = False
         self._closed = False
 
     def close(self) -> None:
@@ -56,38 +69,61 @@ class Pool:
             log.warning("Dropping %d queued queries, because %r is too slow", len(queue), callback.function)
             queue.clear()
         queue.append(Task(run, time.monotonic()))
-        self._changed.notify()
-        startable = sum(min(len(queue), self._share_max - self._running[each]) for each, queue in self._queues.items())
-        with contextlib.suppress(RuntimeError):  # The process is at its limit of threads, or is exiting.
-            while self._threads < min(sum(self._running.values()) + startable, self._threads_max):
-                spawn_soon("answers", self._run)
-                self._threads += 1
+        self._dispatch()
 
-    def _next_answerer(self) -> Callback | None:
-        return next((callback for callback in self._queues if self._running[callback] < self._share_max), None)
+    def _quick_calls(self) -> list[Call]:
+        now = time.monotonic()
+        return [call for call in self._running if call.slow_at > now]
+
+    def _next_answerer(self, quick: list[Call]) -> Callback | None:
+        return next((each for each in self._queues
+                     if _has_room(quick, self._quick_max, each) and _has_room(self._running, THREADS_MAX, each)), None)
+
+    def _dispatch(self) -> None:
+        """Finds a thread for the next task, which then does the same. If no task may start yet, sets the timer."""
+        quick = self._quick_calls()
+        with contextlib.suppress(RuntimeError):  # The process is at its limit of threads, or is exiting.
+            if self._next_answerer(quick):
+                self._changed.notify()
+                if self._threads == len(self._running):
+                    spawn_soon("answers", self._run)
+                    self._threads += 1
+            elif self._queues and quick and not self._has_timer:
+                spawn_soon("answers", self._dispatch_at, quick[0].slow_at)
+                self._has_timer = True
+
+    def _dispatch_at(self, moment: float) -> None:
+        time.sleep(max(0, moment - time.monotonic()))
+        with lock:
+            self._has_timer = False
+            self._dispatch()
 
     def _take(self, callback: Callback) -> Task:
         queue = self._queues.pop(callback)
         task = queue.pop() if time.monotonic() - queue[0].queued_at >= BACKLOG_S else queue.popleft()
         if queue:
             self._queues[callback] = queue  # now behind the others
-        self._running[callback] += 1
         return task
 
     def _run(self) -> None:
+        call = None
         while True:
             with lock:
-                self._changed.wait_for(lambda: self._closed or self._next_answerer())
-                if not (callback := self._next_answerer()):
-                    return
-                task = self._take(callback)
+                if call:
+                    self._running.remove(call)
+                while not (callback := self._next_answerer(self._quick_calls())):
+                    if self._closed or self._threads > self._quick_max:
+                        self._threads -= 1
+                        return
+                    self._changed.wait()
+                task, call = self._take(callback), Call(callback, time.monotonic() + SLOW_S)
+                self._running.append(call)
+                self._dispatch()
             task.run()
-            with lock:
-                self._running -= Counter([callback])  # This also removes a count of zero.
 
 
 def _new_pools() -> tuple[Pool, Pool]:
-    return Pool(PLAIN_ANSWERS_MAX, PLAIN_SHARE_MAX), Pool(ASYNC_ANSWERS_MAX, ASYNC_ANSWERS_MAX)
+    return Pool(PLAIN_QUICK_MAX), Pool(THREADS_MAX)
 
 
 class Answerers(Registry):
