@@ -97,6 +97,18 @@ def test_the_manual_s_patch_gives_the_component_s_job_a_pull_secret(tmp_path: Pa
     assert only(application.objects(), "ServiceAccount")["imagePullSecrets"] == [{"name": "team-registry"}]
 
 
+@pytest.mark.parametrize("shared, names", [
+    ("team", ["team"]), ({"enabled": True, "name": "team"}, ["team"]), ([{"name": "team", "password": "secret"}], ["team"]),
+    ([24], ["24"]), (["", None, {"name": ""}], []), (True, [])])
+def test_the_chart_s_job_takes_only_names_from_global_pull_secrets_in_another_chart_s_form(tmp_path: Path, shared: Any,
+                                                                                           names: list[str]) -> None:
+    """The application and its other dependencies share this value, so the library cannot prescribe its form."""
+    chart = rotating_chart(tmp_path)
+    chart.values["global"] = {"imagePullSecrets": shared}
+    pod = pod_of(only(chart.objects(), "CronJob"))["spec"]
+    assert pod.get("imagePullSecrets", []) == [{"name": name} for name in names]
+
+
 def test_the_chart_s_cron_jobs_have_valid_and_distinct_names_for_the_longest_releases(tmp_path: Path) -> None:
     _, *arguments = rotating_chart(tmp_path).arguments()
     names = {only(parse(must("helm", "template", "a" * 52 + last, *arguments)), "CronJob")["metadata"]["name"] for last in "12"}

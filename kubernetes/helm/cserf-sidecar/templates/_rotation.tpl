@@ -15,9 +15,13 @@ If a Job fails or is interrupted, the next one resumes the rotation. */}}
 {{- $pod := include "cserf-sidecar.rotationPod" (list . $rotation $key) | fromYaml }}
 {{- $_ := set $pod "serviceAccountName" $name }}
 {{- include "cserf-sidecar.mergePatch" (list $pod ($rotation.pod | default dict)) }}
-{{- range (.Values.global).imagePullSecrets | default list }}
-{{- $secret := kindIs "map" . | ternary . (dict "name" .) }}
-{{- $_ := set $pod "imagePullSecrets" (append ($pod.imagePullSecrets | default list) $secret | uniq) }}
+{{- /* Other charts share this value. They use a list or a single entry, which is a name or a map with one. */}}
+{{- $pullSecrets := (.Values.global).imagePullSecrets }}
+{{- range kindIs "slice" $pullSecrets | ternary $pullSecrets (list $pullSecrets) }}
+{{- $secret := (kindIs "map" . | ternary . (dict "name" .)).name }}
+{{- if and $secret (not (kindIs "bool" $secret)) }}
+{{- $_ := set $pod "imagePullSecrets" (append ($pod.imagePullSecrets | default list) (dict "name" (toString $secret)) | uniq) }}
+{{- end }}
 {{- end }}
 {{- $start := toDate "2006-01-02" "2000-01-01" }}
 {{- $end := $start | mustDateModify $rotation.settle | mustDateModify $rotation.wait }}
