@@ -7,6 +7,7 @@ import json
 import platform
 import shutil
 import subprocess
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,10 +18,11 @@ from chart import OLDER, needs_older
 from containers import version
 from manifests import TOOLS, containers_of, parse
 from namespace import can_switch_user
-from registry import PASSWORD, USER, Registry, require_registry
+from registry import PASSWORD, USER, Registry, TokenServer, require_registry
 
 EVERYTHING = {"cserf", "serf", "cserf-sidecar"}
 NATIVE, OTHER = ("arm64", "amd64") if platform.machine() == "aarch64" else ("amd64", "arm64")
+with_tokens = pytest.mark.parametrize("checkout", [{"token_port": TokenServer.PORT}], indirect=True, ids=["tokens"])
 
 
 def write_script(path: Path, script: str) -> None:
@@ -89,6 +91,16 @@ def checkout(request: pytest.FixtureRequest, private_network: None, tmp_path: Pa
     shutil.rmtree(f"/run/{tmp_path.name}", ignore_errors=True)
 
 
+@pytest.fixture
+def tokens(checkout: Checkout) -> Iterator[TokenServer]:
+    """The user is logged in."""
+    with TokenServer(checkout.registry) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        checkout.registry.log_in()
+        yield server
+        server.shutdown()
+
+
 @pytest.mark.parametrize("helm", ["helm", pytest.param(OLDER, marks=[needs_older, pytest.mark.slow])])
 def test_the_published_charts_name_the_image_and_a_second_run_changes_nothing(checkout: Checkout, helm: str) -> None:
     registry = checkout.registry
@@ -122,6 +134,38 @@ def test_different_contents_are_replaced_only_by_force(checkout: Checkout, path:
     checkout.publish(FORCE="1")
     assert checkout.registry.contents()[changed] != before[changed]
     checkout.publish()
+
+
+@pytest.mark.slow
+@with_tokens
+@pytest.mark.parametrize("status, helm", [(403, "helm"), (401, "helm"), pytest.param(403, OLDER, marks=needs_older)])
+def test_a_registry_that_hides_missing_repositories_needs_no_force(checkout: Checkout, tokens: TokenServer, status: int,
+                                                                   helm: str) -> None:
+    registry, tokens.refusal = checkout.registry, status
+    (checkout.programs / "helm").symlink_to(TOOLS / "bin" / helm)
+    checkout.publish()
+    latest = registry.must("helm", "show", "chart", f"oci://{registry.name}/serf", "--plain-http",
+                           f"--registry-config={registry.directory}/home/containers/auth.json")
+    assert f"version: {version()}" in latest
+    (checkout.tree / "src/main.c").write_text("two\n", "utf-8")
+    assert "different contents" in checkout.refusal()
+
+
+@pytest.mark.slow
+@with_tokens
+def test_a_login_that_may_only_push_replaces_nothing_without_force(checkout: Checkout, tokens: TokenServer) -> None:
+    checkout.publish()
+    for repository in ("cserf-sidecar", "cserf"):
+        tokens.push_only = {repository}
+        assert f"/{repository}:{version()}, but not read it" in checkout.refusal()
+    checkout.publish(FORCE="1")
+
+
+@pytest.mark.slow
+@with_tokens
+def test_an_outdated_login_is_not_taken_for_a_missing_repository(checkout: Checkout, tokens: TokenServer) -> None:
+    tokens.password = "changed"
+    assert "podman login" in checkout.refusal(FORCE="1")
 
 
 @pytest.mark.slow

@@ -1,12 +1,15 @@
 """Debian's docker-registry, and a user who publishes to it."""
 
+import base64
 import contextlib
 import json
 import os
 import shutil
 import subprocess
 from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
@@ -25,10 +28,11 @@ def require_registry() -> None:
 
 
 class Registry:
-    """`environment` is that of a user who has not logged in yet. With `has_tls`, its programs trust the certificate."""
+    """`environment` is that of a user who has not logged in yet. With `has_tls`, its programs trust the certificate.
+    With `token_port`, clients need a token from the server on that port."""
 
     def __init__(self, directory: Path, address: str = "127.0.0.1:5000", has_password: bool = True,
-                 has_tls: bool = False) -> None:
+                 has_tls: bool = False, token_port: int = 0) -> None:
         self.directory, self.address, self.name = directory, address, f"{address}/team"
         self.has_tls, self.certificate = has_tls, directory / "certificate.pem"
         (directory / "home").mkdir(parents=True)
@@ -36,7 +40,9 @@ class Registry:
                             "XDG_RUNTIME_DIR": f"{directory}/home"}
         http: dict[str, object] = {"addr": address}
         settings = {"version": "0.1", "storage": {"filesystem": {"rootdirectory": str(directory)}}, "http": http}
-        if has_password:
+        if token_port:
+            settings["auth"] = {"silly": {"realm": f"http://127.0.0.1:{token_port}/token", "service": "test"}}
+        elif has_password:
             (directory / "users").write_text(f"{USER}:{PASSWORD_HASH}\n", "ascii")
             settings["auth"] = {"htpasswd": {"realm": "test", "path": f"{directory}/users"}}
         if has_tls:
@@ -68,7 +74,40 @@ class Registry:
         self.must("podman", "login", f"--tls-verify={self.has_tls}", *options, "--username", USER, "--password-stdin",
                   self.address, text=PASSWORD)
 
-    def contents(self) -> dict[str, str]:
-        """Returns {repository: the digest of its only tag}."""
-        links = self.directory.glob("docker/registry/v2/repositories/team/*/_manifests/tags/*/current/link")
+    def contents(self, tag: str = "[0-9]*") -> dict[str, str]:
+        """Returns {repository: the digest of its only tag that matches this pattern}."""
+        links = self.directory.glob(f"docker/registry/v2/repositories/team/*/_manifests/tags/{tag}/current/link")
         return {link.parents[4].name: link.read_text("ascii") for link in links}
+
+
+class TokenServer(ThreadingHTTPServer):
+    """Hides repositories as hosted registries do: a request to read one that does not exist gets the status `refusal`,
+    like a wrong password. So do the repositories in `push_only`."""
+
+    PORT = 5001
+
+    def __init__(self, registry: Registry) -> None:
+        super().__init__(("127.0.0.1", self.PORT), _TokenHandler)
+        self.registry, self.refusal, self.password = registry, 403, PASSWORD
+        self.push_only: set[str] = set()
+
+    def allows(self, authorization: str, scopes: list[str]) -> bool:
+        if authorization != f"Basic {base64.b64encode(f'{USER}:{self.password}'.encode()).decode()}":
+            return False
+        if any("push" in scope for scope in scopes):
+            return True
+        readable = self.registry.contents("*").keys() - self.push_only
+        return all(scope.split(":")[1].removeprefix("team/") in readable for scope in scopes)
+
+
+class _TokenHandler(BaseHTTPRequestHandler):
+    server: TokenServer
+
+    def do_GET(self) -> None:
+        scopes = parse_qs(urlsplit(self.path).query).get("scope", [])
+        is_allowed = self.server.allows(self.headers.get("Authorization", ""), scopes)
+        reason = "denied" if self.server.refusal == 403 else "unauthorized"
+        answer = {"token": "any"} if is_allowed else {"errors": [{"code": reason.upper(), "message": reason}]}
+        self.send_response(200 if is_allowed else self.server.refusal)
+        self.end_headers()
+        self.wfile.write(json.dumps(answer).encode())
