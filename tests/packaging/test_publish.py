@@ -169,6 +169,31 @@ def test_an_outdated_login_is_not_taken_for_a_missing_repository(checkout: Check
 
 
 @pytest.mark.slow
+def test_a_version_that_is_published_during_the_build_is_not_replaced(checkout: Checkout) -> None:
+    registry, other = checkout.registry, checkout.tree.with_name("other")
+    registry.log_in()
+    shutil.copytree(checkout.tree, other)
+    (other / "src/main.c").write_text("two\n", "utf-8")
+    write_script(checkout.tree / "tools/podman-build", f'{other}/tools/publish {registry.name} && exec podman build "$@"')
+    done = checkout.run()
+    assert done.returncode == 1 and "different contents" in done.stderr
+    assert "Pushing" not in registry.must(other / "tools/publish", registry.name)
+
+
+@pytest.mark.slow
+def test_charts_that_are_packed_for_another_image_meanwhile_are_not_published(checkout: Checkout) -> None:
+    """`make chart`, and a run for a second registry, write the same files in dist/."""
+    checkout.registry.log_in()
+    write_script(checkout.tree / "tools/build-clients", "tools/build-manifests chart registry.example/other/cserf")
+    checkout.publish()
+    assert "Pushing" not in checkout.publish()
+
+    (checkout.tree / "tools/build-manifests").rename(checkout.tree / "tools/real")
+    write_script(checkout.tree / "tools/build-manifests", 'tools/real "$1" registry.example/other/cserf')
+    assert "another command" in checkout.refusal(FORCE="1")
+
+
+@pytest.mark.slow
 def test_an_image_for_another_architecture_has_different_contents(checkout: Checkout) -> None:
     checkout.registry.log_in()
     assert f"for linux/{OTHER}" in checkout.publish(ARCH=OTHER)
