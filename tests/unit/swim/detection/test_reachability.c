@@ -10,7 +10,7 @@
 static struct swim_node *node;
 
 /* The failure detector is off, so that every ping and stream belongs to the module. */
-static void start(uint32_t last, uint64_t failover_time)
+static void start_after_probes(uint32_t probes, uint32_t last, uint64_t failover_time)
 {
     struct swim_config config;
     swim_config_lan(&config);
@@ -18,13 +18,18 @@ static void start(uint32_t last, uint64_t failover_time)
     config.failover_time = failover_time;
     node = swim_node_new(1, &config);
     node->auto_ack = true;
-    for (int probe = 0; probe < 4; probe++)
+    for (uint32_t probe = 0; probe < probes; probe++)
         reachability_note_round_trip(node->swim, MS(1));
     for (uint32_t member = 2; member <= last; member++)
         swim_node_receive_alive_with(node, member, 1, 5 | VSN_FLAG_OVERLAY, "");
     swim_node_run(node, MS(3000));
     node->auto_ack = false;
     swim_node_clear(node);
+}
+
+static void start(uint32_t last, uint64_t failover_time)
+{
+    start_after_probes(4, last, failover_time);
 }
 
 static int tear_down(void **state)
@@ -156,6 +161,34 @@ NODE_TEST(repeated_alerts_do_not_hasten_a_verdict)
     assert_int_equal(node->sent_count, 1);
     assert_false(run(false, 120));
     assert_true(run(false, 10));
+}
+
+NODE_TEST(a_member_that_has_probed_once_verifies_an_alert_as_fast_as_any_other)
+{
+    start_after_probes(1, 3, MS(500));
+    alert(2, 0);
+    assert_false(run(false, 120));
+    assert_true(run(false, 10));
+}
+
+/* The first peer arrives, and misses its first heartbeat, which times out after at most 600 ms.
+ * Returns whether it is unreachable before the answer to a retry could come from 400 ms away. */
+static bool excludes_a_new_successor_early(uint32_t probes)
+{
+    start_after_probes(probes, 1, MS(500));
+    swim_node_receive_alive_with(node, 2, 1, 5 | VSN_FLAG_OVERLAY, "");
+    return run(false, 600 + 400);
+}
+
+NODE_TEST(after_three_probes_a_new_successor_may_still_be_in_another_region)
+{
+    assert_false(excludes_a_new_successor_early(3));
+    assert_true(run(false, 2000));
+}
+
+NODE_TEST(after_four_probes_a_new_successor_is_taken_to_be_no_farther_than_their_targets)
+{
+    assert_true(excludes_a_new_successor_early(4));
 }
 
 NODE_TEST(a_reported_round_trip_delays_the_verdict_up_to_a_limit)
