@@ -21,7 +21,13 @@
  * - The ring has changed since the last probe, and the round has already taken n - 1 probes.
  *
  * In both, some target has lost its guarantee for that interval anyway. While the clock runs and
- * the ring is unchanged, the schedule is always followed. */
+ * the ring is unchanged, the schedule is always followed.
+ *
+ * That has a price during a rolling update, because each change makes up for only one owed probe.
+ * One member can then go several rounds without probing a particular other one, or more than ten if
+ * the changes recur about every n intervals. This delays the diagnosis of the path between the two,
+ * but not the detection of a failure, because some member still probes the target. Making up for
+ * more probes would suspend the worst case for up to a round after the last change. */
 #ifndef SWIM_PROBE_SCHEDULE_H
 #define SWIM_PROBE_SCHEDULE_H
 
