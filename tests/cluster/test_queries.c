@@ -430,22 +430,28 @@ TEST(a_cancelled_query_tells_nothing_more)
     network_free(network);
 }
 
-TEST(everybody_acknowledges_a_query_although_datagrams_get_lost)
+/* The retries come after 1.6, 3.2 and 4.8 seconds. If all three could be lost as well, an ack would
+ * be missing in one run of a hundred at 5% loss. At 30%, every run needs the last retry. */
+TEST(every_member_acknowledges_a_query_if_its_last_retry_gets_through)
 {
-    struct network *network = cluster(20);
-    struct host *host = &network->hosts[0];
-    struct serf_query_parameters parameters = question();
-    /* About eight acks are lost, and all three retries fail for one of them in 2,000 runs. */
-    network->packet_loss = 0.02;
-    buffer_reset(&host->answers);
-    for (uint32_t i = 0; i < 20; i++) {
-        ask(network, host, &parameters);
-        network_run(network, SECONDS(10));
+    static const double losses[] = {0.05, 0.3};
+    for (size_t loss = 0; loss < sizeof losses / sizeof *losses; loss++) {
+        struct network *network = cluster(20);
+        struct host *host = &network->hosts[0];
+        struct serf_query_parameters parameters = question();
+        buffer_reset(&host->answers);
+        for (uint32_t i = 0; i < 20; i++) {
+            network->packet_loss = losses[loss];
+            ask(network, host, &parameters);
+            network_run(network, SECONDS(45) / 10);
+            network->packet_loss = 0;
+            network_run(network, SECONDS(55) / 10);
+        }
+        assert_int_equal(occurrences(&host->answers, "ack"), 400);
+        for (uint32_t i = 0; i < 20; i++) /* No application gets a query twice. */
+            assert_int_equal(occurrences(&network->hosts[i].events, "query uptime"), 20);
+        network_free(network);
     }
-    assert_int_equal(occurrences(&host->answers, "ack"), 400);
-    for (uint32_t i = 0; i < 20; i++) /* and nobody's application twice */
-        assert_int_equal(occurrences(&network->hosts[i].events, "query uptime"), 20);
-    network_free(network);
 }
 
 TEST(a_late_answer_is_no_warning)
