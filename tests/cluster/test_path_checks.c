@@ -185,9 +185,25 @@ TEST(a_one_way_partition_leaves_a_member_reachable_only_through_others)
     }
 }
 
+/* One report rests on a few dozen pings, and is now and then far off by chance. So the tests judge
+ * the mean of the reports from all seeds. */
+struct loss_reports {
+    uint32_t count, percent_sum;
+};
+
+static void add_loss_reports(struct loss_reports *reports, const struct network *network)
+{
+    for (uint32_t host = 0; host < network->host_count; host++)
+        if (problems_of(network, host)->count > 0) {
+            reports->count++;
+            reports->percent_sum += problems_of(network, host)->items[0].loss_percent;
+        }
+}
+
 TEST(packet_loss_is_measured_and_not_mistaken_for_a_firewall)
 {
-    for (uint32_t percent = 20; percent <= 50; percent += 15)
+    for (uint32_t percent = 20; percent <= 50; percent += 15) {
+        struct loss_reports reports = {};
         for (uint64_t seed = 0; seed < SEEDS; seed++) {
             struct network *network = form(seed, 5);
             set_links(network, (struct link_rule){.packet_loss = percent / 100.0}, clear);
@@ -197,31 +213,52 @@ TEST(packet_loss_is_measured_and_not_mistaken_for_a_firewall)
                 run_allowing(network, 1, PATH_LOSSY);
             }
             assert_true(count_reporters(network) >= 3);
-            for (uint32_t host = 0; host < 5; host++)
-                if (problems_of(network, host)->count > 0)
-                    assert_in_range(problems_of(network, host)->items[0].loss_percent, percent / 3,
-                                    percent + 15);
+            add_loss_reports(&reports, network);
             assert_ends_with_the_fault(network, 55, PATH_LOSSY);
         }
+        assert_in_range(reports.percent_sum / reports.count, percent - 5, percent + 5);
+    }
 }
 
-/* At this rate, the lossy member's own report is late, lapses or names a peer in one run of ten. */
-TEST(a_loss_of_ten_percent_is_reported_as_loss_by_most_members)
+/* Like run_allowing with PATH_LOSSY, but n1 may name the other end of one of its paths. */
+static void run_allowing_loss_at_either_end(struct network *network, uint32_t seconds)
 {
+    for (uint32_t second = 0; second < seconds; second++) {
+        network_run(network, SECONDS(1));
+        for (uint32_t host = 0; host < network->host_count; host++) {
+            const struct path_problems *problems = problems_of(network, host);
+            assert_int_equal(problems->unlisted_since, 0);
+            for (uint32_t i = 0; i < problems->count; i++) {
+                const struct path_problem *problem = &problems->items[i];
+                assert_int_equal(problem->fault, PATH_LOSSY);
+                assert_true(host == 1 ||
+                            (!problem->is_local && span_equal_text(problem->name, "n1")));
+            }
+        }
+    }
+}
+
+/* This rate is close to the threshold, so a lossy path can pass a check by chance. In one run of
+ * ten, the report of n1 is then late, lapses or names a peer, whatever the order of the probes. */
+TEST(a_loss_of_ten_percent_is_reported_as_loss_and_only_on_the_lossy_paths)
+{
+    struct loss_reports reports = {};
+    uint32_t own_reports = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct network *network = form(seed, 5);
         set_links(network, (struct link_rule){.packet_loss = 0.1}, clear);
-        network_run(network, SECONDS(250));
-        assert_true(count_reporters(network) >= 3);
-        for (uint32_t host = 0; host < 5; host++) {
-            const struct path_problems *problems = problems_of(network, host);
-            for (uint32_t i = 0; i < problems->count; i++) {
-                assert_int_equal(problems->items[i].fault, PATH_LOSSY);
-                assert_in_range(problems->items[i].loss_percent, 3, 25);
-            }
-        }
-        assert_ends_with_the_fault(network, 55, PATH_LOSSY);
+        run_allowing_loss_at_either_end(network, 250);
+        assert_true(count_reporters(network) > 0);
+        add_loss_reports(&reports, network);
+        own_reports += problems_of(network, 1)->count > 0;
+        network_heal(network);
+        run_allowing_loss_at_either_end(network, 55);
+        run_allowing(network, 60, NO_FAULT);
+        network_free(network);
     }
+    assert_true(reports.count >= 3 * SEEDS);
+    assert_true(own_reports > SEEDS / 2);
+    assert_in_range(reports.percent_sum / reports.count, 5, 15);
 }
 
 TEST(heavy_loss_in_both_directions_is_still_loss)
