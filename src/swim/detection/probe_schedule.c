@@ -6,6 +6,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* Half a cycle must be long enough for a suspicion to get all its confirmations from different
+ * probers, so up to this many other members take turns in a cycle of exactly their number. */
+constexpr uint32_t PLAIN_CYCLE_MAX = 8;
+
 static enum probe_turn turn_of(const struct swim *swim, uint32_t member)
 {
     return member_at(&swim->core->table, member)->probe_turn;
@@ -120,6 +124,16 @@ static uint64_t advance_interval(struct swim *swim, uint64_t due)
     return schedule->interval - previous;
 }
 
+static uint32_t scheduled_member(const struct probe_schedule *schedule)
+{
+    uint32_t count = schedule->count;
+    if (count <= PLAIN_CYCLE_MAX)
+        return schedule->ring[schedule->interval % count];
+    uint64_t half_cycle = 1ULL << (63 - __builtin_clzll(count - 1));
+    uint64_t offset = schedule->interval % (2 * half_cycle);
+    return schedule->ring[offset < count ? offset : offset - half_cycle];
+}
+
 uint32_t probe_schedule_next(struct swim *swim, uint64_t due)
 {
     struct probe_schedule *schedule = &swim->probe_schedule;
@@ -134,8 +148,7 @@ uint32_t probe_schedule_next(struct swim *swim, uint64_t due)
     if (schedule->owed == 0)
         begin_round(swim);
     /* The first choice is from all members, so that a newcomer need not wait for the next round. */
-    uint32_t member =
-        intervals == 0 ? draw_member(swim) : schedule->ring[schedule->interval % schedule->count];
+    uint32_t member = intervals == 0 ? draw_member(swim) : scheduled_member(schedule);
     bool may_starve = intervals != 1 || (ring_has_changed && schedule->probes >= schedule->count);
     if (may_starve && turn_of(swim, member) == PROBE_TURN_TAKEN)
         member = draw_owed_member(swim);

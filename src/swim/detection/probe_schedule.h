@@ -3,31 +3,31 @@
  * In SWIM (section 4.3), each member probes the others in a random order of its own. A dead member
  * then goes unprobed for k intervals with probability e^-k, so detection has no useful worst case.
  * Here the n live members form a ring, ordered by a hash of their names. In interval t of the wall
- * clock, each probes the member that is 1 + t mod (n - 1) places after it. Where clocks and lists
- * agree, every member is thus probed once in every interval, by a different prober each time, and
- * probes every other member in n - 1 intervals. Each member keeps the phase of its own ticks, so
- * two probes of one target are less than two intervals apart, plus the slack at both edges.
+ * clock, each probes the member that is 1 + offset(t) places after it. Where clocks and lists
+ * agree, every member is thus probed once in every interval, by a different prober each time. Each
+ * member keeps the phase of its own ticks, so two probes of one target are less than two intervals
+ * apart, plus the slack at both edges.
+ *
+ * The offset is t mod c, where the cycle c is n - 1 rounded up to a power of two. An offset beyond
+ * the ring is reduced by c / 2, as in linear hashing. A member thus probes every other within fewer
+ * than 2 (n - 1) intervals, as in SWIM. The simpler t mod (n - 1) would jump to an arbitrary offset
+ * with each change of n. In a rolling update, a member could then skip the same peers for ten
+ * rounds, which delays the diagnosis of those paths. Here, one member more or less changes only one
+ * offset of a cycle.
  *
  * A member whose clock or list is wrong merely probes out of turn, which to the others looks like
  * SWIM's random order. But the formula alone could starve a target: a clock that stands still
- * always names the same one, ticks that are k intervals apart miss most of them if k divides n - 1,
- * and each change of n moves the schedule to an arbitrary point. A member therefore also keeps
- * *rounds*, in which it owes one probe to each member that was live at the start. If the scheduled
- * target has had its probe in this round, a random member that is still owed one takes its place in
- * two cases:
+ * always names the same one, ticks that are two intervals apart miss half of them, and a change of
+ * the ring can move one past the offset. A member therefore also keeps *rounds*, in which it owes
+ * one probe to each member that was live at the start. If the scheduled target has had its probe in
+ * this round, a random member that is still owed one takes its place in two cases:
  *
  * - The interval is not the one after that of the last probe. The clock has stepped or stands
  *   still, the process was paused, or the last probe has overrun its tick.
  * - The ring has changed since the last probe, and the round has already taken n - 1 probes.
  *
  * In both, some target has lost its guarantee for that interval anyway. While the clock runs and
- * the ring is unchanged, the schedule is always followed.
- *
- * That has a price during a rolling update, because each change makes up for only one owed probe.
- * One member can then go several rounds without probing a particular other one, or more than ten if
- * the changes recur about every n intervals. This delays the diagnosis of the path between the two,
- * but not the detection of a failure, because some member still probes the target. Making up for
- * more probes would suspend the worst case for up to a round after the last change. */
+ * the ring is unchanged, the schedule is always followed. */
 #ifndef SWIM_PROBE_SCHEDULE_H
 #define SWIM_PROBE_SCHEDULE_H
 

@@ -65,6 +65,13 @@ static uint32_t places_to(uint32_t member, uint32_t last)
     return places;
 }
 
+/* Returns how many places along the ring the target is in an interval, among 9 to 16 peers. */
+static uint32_t places_in(uint64_t interval, uint32_t peers)
+{
+    uint32_t step = interval % 16;
+    return 1 + (step < peers ? step : step - 8);
+}
+
 struct gaps {
     uint32_t probes, longest; /* the most probes from one of a peer to its next */
     uint32_t last_probe[LAST + 1];
@@ -87,8 +94,28 @@ TEST(the_wall_clock_says_how_many_places_along_the_ring_the_target_is)
     struct swim_node *node = new_node();
     tick_at(node, S(TODAY) + MS(500));
     for (uint64_t second = TODAY + 1; second < TODAY + 3 * PEERS; second++)
-        assert_int_equal(places_to(tick(node), LAST), 1 + second % PEERS);
+        assert_int_equal(places_to(tick(node), LAST), places_in(second, PEERS));
     swim_node_free(node);
+}
+
+/* A suspicion is confirmed only by members that have not reported it yet. */
+TEST(up_to_eight_consecutive_intervals_have_different_targets_and_so_different_probers)
+{
+    for (uint32_t peers = 1; peers <= 18; peers++) {
+        struct swim_node *node = swim_node_with_peers(1 + peers, NULL);
+        node->auto_ack = true;
+        tick_at(node, S(TODAY) + MS(500));
+        uint32_t last_probe[20] = {};
+        for (uint32_t probe = 100; probe < 170; probe++) {
+            uint32_t member = tick(node);
+            assert_true(probe - last_probe[member] >= (peers < 8 ? peers : 8));
+            assert_true(last_probe[member] == 0 || probe - last_probe[member] < 2 * peers);
+            last_probe[member] = probe;
+        }
+        for (uint32_t member = 2; member <= 1 + peers; member++)
+            assert_true(last_probe[member] > 0);
+        swim_node_free(node);
+    }
 }
 
 TEST(the_schedule_follows_an_arrival_and_a_departure_at_once)
@@ -103,7 +130,7 @@ TEST(the_schedule_follows_an_arrival_and_a_departure_at_once)
             swim_node_receive_alive(node, LAST + 1, (uint32_t)(second - TODAY));
         else
             swim_node_receive_dead(node, LAST + 1, (uint32_t)(second - TODAY), 2);
-        assert_int_equal(places_to(tick(node), last), 1 + second % (last - 1));
+        assert_int_equal(places_to(tick(node), last), places_in(second, last - 1));
     }
     swim_node_free(node);
 }
@@ -114,7 +141,7 @@ TEST(the_schedule_follows_a_clock_that_was_stepped_from_the_next_tick_on)
     struct swim_node *node = new_node();
     for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
         tick_at(node, S(seconds[i]) + MS(500));
-        assert_int_equal(places_to(tick(node), LAST), 1 + (seconds[i] + 1) % PEERS);
+        assert_int_equal(places_to(tick(node), LAST), places_in(seconds[i] + 1, PEERS));
     }
     swim_node_free(node);
 }
@@ -123,13 +150,12 @@ TEST(a_tick_near_the_edge_of_an_interval_neither_repeats_nor_skips_a_target)
 {
     for (uint64_t first = 0; first < 2; first++) {
         struct swim_node *node = new_node();
-        uint32_t places = 0;
         for (uint64_t i = first; i < 3 * PEERS; i++) {
             uint64_t wall_clock = i % 2 ? S(TODAY + i) + MS(40) : S(TODAY + i) - MS(40);
-            uint32_t next = places_to(tick_at(node, wall_clock), LAST);
-            if (i > first + 1)
-                assert_int_equal(next, places % PEERS + 1);
-            places = next;
+            uint32_t places = places_to(tick_at(node, wall_clock), LAST);
+            /* The side of the edge on which the first tick falls decides for all. */
+            if (i > first)
+                assert_int_equal(places, places_in(TODAY + i - (first == 0), PEERS));
         }
         swim_node_free(node);
     }
@@ -141,7 +167,7 @@ TEST(a_tick_that_fires_late_keeps_the_target_of_its_interval)
     tick_at(node, S(TODAY) + MS(800));
     for (uint64_t second = TODAY + 1; second < TODAY + 2 * PEERS; second++) {
         swim_node_stall(node, until_tick(node) + (second % 2 ? MS(400) : 0));
-        assert_int_equal(places_to(probed_member(node), LAST), 1 + second % PEERS);
+        assert_int_equal(places_to(probed_member(node), LAST), places_in(second, PEERS));
     }
     swim_node_free(node);
 }
@@ -225,6 +251,32 @@ TEST(every_member_is_probed_within_four_rounds_if_the_list_changes_in_every_inte
     }
     assert_true(gaps.longest < 4 * (PEERS + VISITORS));
     swim_node_free(node);
+}
+
+/* As in a rolling update, a new member arrives every `period` intervals, and an old one departs. */
+static uint32_t longest_gap_while_replacing(uint32_t period)
+{
+    struct swim_node *node = new_node();
+    struct gaps gaps = {};
+    uint32_t newest = LAST + 1;
+    core_set_wall_clock(&node->core, S(TODAY));
+    swim_node_receive_alive(node, newest, 1);
+    for (uint32_t i = 0; i < 100 * period; i++) {
+        if (i % period == 0)
+            swim_node_receive_alive(node, ++newest, 1);
+        if (i % period == period / 3)
+            swim_node_receive_dead(node, newest - 1, 1, 2);
+        note_probe(&gaps, tick(node));
+    }
+    swim_node_free(node);
+    return gaps.longest;
+}
+
+/* If each change of n moved the offset, the same members could be skipped in round after round. */
+TEST(a_rolling_update_starves_no_member_whatever_its_pace)
+{
+    for (uint32_t period = 3; period <= 2 * PEERS; period++)
+        assert_true(longest_gap_while_replacing(period) < 4 * (PEERS + 2));
 }
 
 /* If all members waited, a newcomer that dies at once could go unprobed for a whole round. */
