@@ -114,25 +114,34 @@ TEST(health_score_scales_the_probe_interval)
 
 /* --- timing --- */
 
-TEST(each_member_is_probed_once_per_round_at_the_probe_interval)
+/* Checks that one peer is probed in each interval, and each between once and `most` times in a
+ * cycle of the schedule. */
+static void check_cycles(uint32_t peers, int cycle, uint32_t most)
 {
-    struct swim_node *node = swim_node_with_peers(21, NULL);
+    struct swim_node *node = swim_node_with_peers(1 + peers, NULL);
     node->auto_ack = true;
     swim_node_run(node, S(60)); /* The probes that went unanswered are over. */
     const struct sent_message *ping = swim_node_next_sent(node, MESSAGE_PING);
     for (int round = 0; round < 3; round++) {
         uint32_t times[22] = {};
-        for (int i = 0; i < 20; i++) {
+        for (int i = 0; i < cycle; i++) {
             uint64_t last = ping->at;
             times[number_of(ping->node)]++;
             assert_int_equal(ping->to, number_of(ping->node));
             ping = swim_node_next_sent(node, MESSAGE_PING);
             assert_true(ping->at - last == S(1));
         }
-        for (uint32_t member = 2; member <= 21; member++)
-            assert_int_equal(times[member], 1);
+        for (uint32_t member = 2; member <= 1 + peers; member++)
+            assert_true(times[member] >= 1 && times[member] <= most);
     }
     swim_node_free(node);
+}
+
+TEST(each_member_is_probed_in_every_cycle_at_the_probe_interval)
+{
+    check_cycles(7, 7, 1);
+    check_cycles(16, 16, 1);
+    check_cycles(20, 32, 2);
 }
 
 struct range {
