@@ -6,6 +6,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 
 import pytest
@@ -34,6 +35,17 @@ STORED_TASK = """
 from django_celery_beat.models import IntervalSchedule, PeriodicTask
 interval = IntervalSchedule.objects.create(every=1, period="seconds")
 PeriodicTask.objects.create(name="stored", task="shop.stored", interval=interval)
+"""
+# Celery may give every short task to the same process, so each of these waits until all processes have one.
+TOGETHER = f"""
+import os, time
+
+@app.task
+def get_page_together(name, directory):
+    open(os.path.join(directory, str(os.getpid())), "w").close()
+    while len(os.listdir(directory)) < {WORKERS}:
+        time.sleep(0.01)
+    return get_page(name)
 """
 SCHEDULE = """
 import time
@@ -75,16 +87,16 @@ def call(celery, queue, task, *arguments, times=1):
     return [result.get(TIMEOUT_S) for result in results]
 
 
-def test_every_process_of_the_pool_caches_and_hears_invalidations(cluster, deployment, celery):
+def test_every_process_of_the_pool_caches_and_hears_invalidations(cluster, deployment, celery, tmp_path):
     def wait_cached(queue, text):
         served = collections.Counter()
 
         def cached():
-            pages = call(celery, queue, "get_page", "home", times=20)
+            pages = call(celery, queue, "get_page_together", "home", tempfile.mkdtemp(dir=tmp_path), times=WORKERS)
             served.update((page["text"], page["worker"], page["load"]) for page in pages)
             return len({worker for (seen, worker, _), times in served.items() if seen == text and times > 1}) == WORKERS, served
         wait_until(cached, f"every process of {queue} has cached '{text}'")
-    deployment.write("celery_tasks.py", example("celery_tasks.py"))
+    deployment.write("celery_tasks.py", example("celery_tasks.py") + TOGETHER)
     deployment.write("home", "first")
     queues = ["web-0", "web-1"]
     for queue in queues:
