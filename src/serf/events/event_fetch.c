@@ -36,6 +36,7 @@ enum fetch_input_kind {
 struct fetch_input {
     const struct event_summary *summary; /* of an offer or a valid reply */
     const struct endpoint *dialed;       /* see event_fetch_offer */
+    bool follows_jump;                   /* the same */
     const struct serf_push_pull *state;  /* of a valid reply */
     size_t size;                         /* its bytes */
     struct fetch_result *result;         /* filled in at the end */
@@ -246,7 +247,8 @@ static void start(struct serf *serf, const struct fetch_input *offer)
                              .limit = SLICE_BYTES_FIRST,
                              .owed.ltime = serf->exchange.has_met ? serf->clocks.event : 0,
                              .sweep_end = serf->clocks.event,
-                             .continues_first_state = !serf->exchange.has_met};
+                             .continues_first_state = !serf->exchange.has_met,
+                             .follows_jump = offer->follows_jump};
     use_source(serf, offer);
 }
 
@@ -310,12 +312,13 @@ static void adapt_limit(struct serf *serf, size_t received)
 }
 
 /* Newcomers that met each other first all see the clock jump, and would report the times before the
- * window as missed unless they soon learn how old those are. A push/pull names the source. */
+ * window as missed unless they soon learn how old those are. A push/pull names the source. A member
+ * whose offer has already brought the oldest events must pass that on too, or the chain ends there. */
 static void refer_successors(struct serf *serf)
 {
     const struct neighbors *successors = &serf->overlay.topology.successors;
     if (serf->fetch->continues_first_state || serf->fetch->progress != PROGRESS_NONE ||
-        !event_fetch_lacks_window(serf))
+        !(serf->fetch->follows_jump || event_fetch_lacks_window(serf)))
         return;
     serf->fetch->progress = PROGRESS_REFERRED;
     for (uint32_t i = 0; i < successors->count && i < OVERLAY_RINGS; i++) {
@@ -399,11 +402,13 @@ static void handle(struct serf *serf, enum fetch_input_kind kind, const struct f
 }
 
 void event_fetch_offer(struct serf *serf, const struct event_summary *summary,
-                       const struct endpoint *dialed)
+                       const struct endpoint *dialed, bool follows_jump)
 {
     uint32_t member = member_table_find(&serf->core.table, offered_name(summary));
     if (member != MEMBER_NONE && member != serf->core.self)
-        handle(serf, INPUT_OFFER, &(struct fetch_input){.summary = summary, .dialed = dialed});
+        handle(serf, INPUT_OFFER,
+               &(struct fetch_input){
+                   .summary = summary, .dialed = dialed, .follows_jump = follows_jump});
 }
 
 void event_fetch_timer(struct serf *serf)

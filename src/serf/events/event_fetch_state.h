@@ -44,6 +44,7 @@ struct event_fetch {
     struct timer timer; /* ends the phase; always armed */
     enum fetch_progress progress;
     bool continues_first_state; /* of this instance, so the other members have these events */
+    bool follows_jump;          /* see event_fetch_offer */
     struct fetch_result result;
 
     struct atom *source;                    /* its name; reference held */
