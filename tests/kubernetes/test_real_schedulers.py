@@ -51,10 +51,11 @@ def test_a_pod_finishes_its_long_task_and_leaves_within_the_default_grace_period
     job = scenarios.JOBS[0]
     application.deploy(2, [job])
     namespace = application.namespace
-    [runner] = application.ledger.runners("cserf", job)
-    [peer] = namespace.wait_one_cluster().keys() - {runner}
-    assert namespace.get("pod", runner)["spec"]["terminationGracePeriodSeconds"] == 30
+    pods = namespace.wait_one_cluster().keys()
     [task] = wait_until(lambda: application.ledger.unfinished("cserf", job), "the long task is running")
+    runner = task.pod  # The long task has a job of its own, which may run in either pod.
+    [peer] = pods - {runner}
+    assert namespace.get("pod", runner)["spec"]["terminationGracePeriodSeconds"] == 30
     namespace.must("delete", "pod", runner)
     wait_until(lambda: namespace.members(peer)[runner]["status"] in ("left", "failed"), "the pod is gone", TIMEOUT_S)
     assert namespace.events(peer, "Leave", runner) and not namespace.events(peer, "Failed")
