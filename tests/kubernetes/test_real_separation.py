@@ -19,6 +19,7 @@ IMAGE, RELEASED_IMAGE = f"cserf:{version()}", f"cserf:{version(accepted()[0])}"
 APPLICATION_ARCHIVE = REPOSITORY / "dist/cserf-webapp.tar"
 JOB = "scheduler"
 CUT_S, API_OUTAGE_S, AFTERMATH_S = 35, 60, 10
+PROOF_S = 45  # The API server must have answered for 30 s, and the agent tests it every 10.
 REPLACEMENT_S = 360  # until Kubernetes replaces the pods of a node that is cut off
 
 
@@ -100,6 +101,7 @@ def test_the_node_with_all_replicas_is_cut_off_until_they_are_replaced(kubernete
         deploy(application, 2)
     finally:
         application.namespace.must("uncordon", *list(kubernetes.nodes)[1:])
+    time.sleep(PROOF_S)
     with event(application):
         with runner_cut_off(application) as runner:
             wait_until(lambda: set(application.ledger.runners("cserf", JOB)) - {runner}, "a replacement runs the job",
