@@ -273,7 +273,7 @@ CLOSERS = """
             stopping.wait()
             may_end.wait()
             pages.invalidate("the cluster is still open")
-            print(name, "has finished\\n", end="")
+            print(name + " has finished\\n", end="")
 
         cluster = cserf.connect(standalone=True)
         pages = cluster.cache("pages", {})
