@@ -313,7 +313,8 @@ static void adapt_limit(struct serf *serf, size_t received)
 
 /* Newcomers that met each other first all see the clock jump, and would report the times before the
  * window as missed unless they soon learn how old those are. A push/pull names the source. A member
- * whose offer has already brought the oldest events must pass that on too, or the chain ends there. */
+ * whose offer has already brought the oldest events must pass that on too, or the chain ends
+ * there. */
 static void refer_successors(struct serf *serf)
 {
     const struct neighbors *successors = &serf->overlay.topology.successors;

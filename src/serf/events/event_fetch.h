@@ -20,8 +20,8 @@ enum { FETCH_FAILURES_MAX = 5 }; /* in a row; the next push/pull then starts a n
 /* --- inputs --- */
 
 /* Offers the sender of a summary as a source, or its own source if it has one. `dialed` is the
- * address at which it replied, or NULL if it sent a request. `follows_jump` says that the clock
- * had jumped by a whole window, before that state or with it. A fetch in progress changes its source
+ * address at which it replied, or NULL if it sent a request. `follows_jump` says that the clock had
+ * jumped by a whole window, before that state or with it. A fetch in progress changes its source
  * only if it is stalled. Without memory, the fetch is left to a later push/pull. */
 void event_fetch_offer(struct serf *serf, const struct event_summary *summary,
                        const struct endpoint *dialed, bool follows_jump);
