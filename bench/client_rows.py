@@ -65,7 +65,7 @@ def invalidation_row(bench: Any, language: str) -> Row:
         times = [(with_cserf(), with_redis()) for _ in range(WARM_UP + bench.scale.rpc_calls)]
     ours, theirs = (list(column) for column in zip(*times[WARM_UP:]))
     return Row(f"invalidation in {language}, median (against Redis)", statistics.median(ours), statistics.median(theirs), "ms",
-               ratio=3, target="3", note=f"p99 {percentile_99(ours):.2f} ms; with Redis, {percentile_99(theirs):.2f} ms")
+               ratio=3, note=f"p99 {percentile_99(ours):.2f} ms; with Redis, {percentile_99(theirs):.2f} ms")
 
 
 def hit_row(bench: Any, language: str, baseline: str, ratio: int) -> Row:
@@ -74,7 +74,7 @@ def hit_row(bench: Any, language: str, baseline: str, ratio: int) -> Row:
                                 cwd=REPOSITORY, env=environment(PYTHONPATH="clients/python")).stdout
     rounds = [map(float, line.split()) for line in output.splitlines()[1:]]  # The first one fills the caches.
     ours, theirs = (statistics.median(column) for column in zip(*rounds))
-    return Row(f"cache hit in {language} (against {baseline})", ours, theirs, "ns", ratio=ratio, target=str(ratio))
+    return Row(f"cache hit in {language} (against {baseline})", ours, theirs, "ns", ratio=ratio)
 
 
 def require_node_packages() -> None:

@@ -200,7 +200,7 @@ def latency_rows(bench: Any) -> Iterator[Row]:
             what = f"{rate:,} events a second to {MEMBERS} watchers"
             ours, theirs = (statistics.median(column) for column in times)
             if rate < RATES[-1]:
-                yield Row(f"{what}, median (against NATS)", ours, theirs, "ms", ratio=1.5, target="1.5")
+                yield Row(f"{what}, median (against NATS)", ours, theirs, "ms", ratio=1.5)
             else:
                 yield Row(f"{what}, median (against NATS)", ours, theirs, "ms", limit=5)  # as for the p99
             ours, theirs = map(percentile_99, times)

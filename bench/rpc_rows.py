@@ -217,7 +217,7 @@ def delivered_rows(bench):
                                                        for program in bench.programs]
     yield Row(f"query to {scale.agents} nodes until the last acknowledgement, median",
               statistics.median(our_times) * 1e3, statistics.median(reference_times) * 1e3, "ms",
-              ratio=1, target="1", note=f"of {scale.queries}")
+              ratio=1, note=f"of {scale.queries}")
     for rate in scale.event_rates:
         yield Row(f"delivered of {rate} events a second, {scale.agents} nodes",
                   100 * ours[rate], 100 * reference[rate], "%", target="100 %",

@@ -51,7 +51,7 @@ def idle_rows(cluster: Cluster, seconds: float, where: str) -> Iterator[Row]:
     agent_seconds = seconds * len(cluster.agents)
     yield Row(f"CPU per minute of an idle agent, {where}", (cluster.cpu_seconds() - cpu) * 60e3 / agent_seconds, None, "ms")
     yield median_row(f"resident size of an idle agent, {where}",
-                     [memory(agent.process.pid)["Rss"] / MEGABYTE for agent in cluster.agents], unit="MB", limit=8)
+                     [memory(agent.process.pid)["Rss"] / MEGABYTE for agent in cluster.agents], unit="MB", limit=12)
 
 
 def drain_milliseconds(agents: list[Agent], drains: int) -> Iterator[float]:

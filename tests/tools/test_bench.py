@@ -26,6 +26,12 @@ def test_a_limit_is_met_only_if_every_run_meets_it(bench, runs, met):
     assert bench.cells(bench.median_row("failed", runs, limit=0))[-1] == met
 
 
+@pytest.mark.parametrize("ratio, text, met",
+                         [(1 / 12, "1/12", "NO"), (0.75, "0.75", "NO"), (1, "1", "yes"), (1.25, "1.25", "yes")])
+def test_a_row_shows_the_ratio_that_it_is_judged_by(bench, ratio, text, met):
+    assert bench.cells(bench.median_row("memory", [8], [10], ratio=ratio))[-2:] == (text, met)
+
+
 def test_a_message_that_has_not_arrived_is_lost_unless_a_later_clear_stands_for_it(bench):
     delays_of = importlib.import_module("busy_rows").delays_of
     stamps, arrivals = ["1000000", "2000000", "6000000"], {"1000000": "3000000", "": 5000000}
