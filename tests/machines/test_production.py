@@ -113,7 +113,8 @@ def test_a_version_that_is_missing_malformed_or_sent_to_all_at_once_changes_noth
 
 
 def test_restarting_each_agent_fails_no_request_and_fires_no_alert(site):
-    wait_until(lambda: "=> 3 @" in site.query("sum(up)"), "Prometheus scrapes the agents")
+    # If Prometheus has had time to scrape the targets of Debian's configuration, their samples stay for five minutes.
+    wait_until(lambda: ("=> 3 @" in site.query('sum(up{job="serf"})'), site.query("up")), "Prometheus scrapes the agents")
     with no_request_fails():
         for machine in site.machines:
             machine.must("sudo systemctl restart serf")
