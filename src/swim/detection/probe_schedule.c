@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Half a cycle must be long enough for a suspicion to get all its confirmations from different
  * probers, so up to this many other members take turns in a cycle of exactly their number. */
@@ -41,29 +42,79 @@ static bool reserve_ring(struct probe_schedule *schedule, uint32_t capacity)
     return true;
 }
 
-/* Returns false if memory runs out. */
-static bool sort_ring(struct swim *swim)
+/* A slot that another member has taken since does not have `is_scheduled`. */
+static void remove_departures(struct probe_schedule *schedule, const struct member_table *table)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < schedule->count; i++) {
+        struct member_record *record = member_at(table, schedule->ring[i]);
+        record->is_scheduled &= member_is_live(record);
+        if (record->is_scheduled)
+            schedule->ring[kept++] = schedule->ring[i];
+    }
+    schedule->count = kept;
+}
+
+/* Returns how many of the ring's first `count` members are nearer than `distance`. */
+static uint32_t count_nearer(const struct swim *swim, uint32_t count, uint64_t own,
+                             uint64_t distance)
+{
+    uint32_t low = 0, high = count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2, member = swim->probe_schedule.ring[middle];
+        if (member_ring_position(&swim->core->table, 0, member) - own < distance)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Sorts only the arrivals, and merges them in from the end. While a large cluster forms, the list
+ * changes before every probe. Returns false if memory runs out. */
+static bool add_arrivals(struct swim *swim)
 {
     struct probe_schedule *schedule = &swim->probe_schedule;
     const struct member_table *table = &swim->core->table;
-    if (!reserve_ring(schedule, table->slot_capacity))
-        return false;
-    struct place *places = malloc(table->slot_count * sizeof *places);
+    uint32_t unmoved = schedule->count, count = 0;
+    uint32_t arrivals = core_other_live_count(swim->core) - schedule->count;
+    if (arrivals == 0)
+        return true;
+    struct place *places = malloc(arrivals * sizeof *places);
     if (!places)
         return false;
     uint64_t own = member_ring_position(table, 0, swim->core->self);
-    uint32_t count = 0;
-    for (uint32_t member = 0; member < table->slot_count; member++)
-        if (member != swim->core->self && member_is_live(member_at(table, member)))
-            places[count++] = (struct place){member_ring_position(table, 0, member) - own, member};
+    for (uint32_t member = 0; count < arrivals; member++) {
+        struct member_record *record = member_at(table, member);
+        if (member == swim->core->self || !member_is_live(record) || record->is_scheduled)
+            continue;
+        places[count++] = (struct place){member_ring_position(table, 0, member) - own, member};
+        record->is_scheduled = true;
+    }
     qsort(places, count, sizeof *places, compare_distances);
-    schedule->owed = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        schedule->ring[i] = places[i].member;
-        schedule->owed += turn_of(swim, places[i].member) == PROBE_TURN_OWED;
+    while (count-- > 0) {
+        uint32_t nearer = count_nearer(swim, unmoved, own, places[count].distance);
+        uint32_t *place = &schedule->ring[nearer + count];
+        memmove(place + 1, &schedule->ring[nearer], (unmoved - nearer) * sizeof *place);
+        *place = places[count].member;
+        unmoved = nearer;
     }
     free(places);
-    schedule->count = count;
+    schedule->count += arrivals;
+    return true;
+}
+
+/* Returns false if memory runs out. */
+static bool update_ring(struct swim *swim)
+{
+    struct probe_schedule *schedule = &swim->probe_schedule;
+    const struct member_table *table = &swim->core->table;
+    remove_departures(schedule, table);
+    if (!reserve_ring(schedule, table->slot_capacity) || !add_arrivals(swim))
+        return false;
+    schedule->owed = 0;
+    for (uint32_t i = 0; i < schedule->count; i++)
+        schedule->owed += turn_of(swim, schedule->ring[i]) == PROBE_TURN_OWED;
     schedule->revision = table->live_revision;
     return true;
 }
@@ -141,7 +192,7 @@ uint32_t probe_schedule_next(struct swim *swim, uint64_t due)
     if (!swim_rule_enabled(swim, SWIM_RULE_PROBE_SCHEDULE))
         intervals = 0; /* as with a clock that stands still, the order is then SWIM's */
     bool ring_has_changed = schedule->revision != swim->core->table.live_revision;
-    if (ring_has_changed && !sort_ring(swim))
+    if (ring_has_changed && !update_ring(swim))
         return MEMBER_NONE;
     if (schedule->count == 0)
         return MEMBER_NONE;

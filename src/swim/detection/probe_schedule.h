@@ -48,7 +48,7 @@ enum probe_turn {
 struct probe_schedule {
     uint32_t *ring; /* owned; the slots of the other live members, from the local member on */
     uint32_t count, capacity;
-    uint64_t revision;   /* the table's live_revision when the ring was sorted */
+    uint64_t revision;   /* the table's live_revision when the ring was updated */
     uint64_t wall_clock; /* when the last probe was due */
     uint64_t interval;   /* the number of its interval */
     uint32_t owed;       /* members of the ring with PROBE_TURN_OWED */

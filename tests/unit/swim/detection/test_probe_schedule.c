@@ -172,6 +172,55 @@ TEST(a_tick_that_fires_late_keeps_the_target_of_its_interval)
     swim_node_free(node);
 }
 
+/* Asserts that the ring has exactly the live ones among m2 to m`last`, in order. */
+static void assert_ring(const struct swim_node *node, uint32_t last)
+{
+    const struct probe_schedule *schedule = &node->swim->probe_schedule;
+    uint32_t places = 0;
+    assert_int_equal(schedule->count, core_other_live_count(&node->core));
+    for (uint32_t i = 0; i < schedule->count; i++) {
+        uint32_t member = member_endpoint(&node->core.table, schedule->ring[i]).address[3];
+        assert_int_equal(swim_node_state_of(node, member), NODE_ALIVE);
+        assert_true(places_to(member, last) > places);
+        places = places_to(member, last);
+    }
+}
+
+TEST(the_ring_stays_in_order_however_many_arrive_and_depart_between_two_probes)
+{
+    constexpr uint32_t last = 60;
+    struct swim_node *node = new_node();
+    for (uint32_t round = 2; round < 100; round++) {
+        for (uint32_t changes = 0; changes < round % 40; changes++) {
+            uint32_t member = 2 + (uint32_t)random_below(&node->core.random, last - 1);
+            swim_node_clear(node);
+            if (random_below(&node->core.random, 3) > 0)
+                swim_node_receive_alive(node, member, 100 * round + changes);
+            else
+                swim_node_receive_dead(node, member, 100 * round + changes, member);
+        }
+        tick(node);
+        assert_ring(node, last);
+    }
+    swim_node_free(node);
+}
+
+TEST(a_newcomer_that_gets_the_slot_of_another_member_does_not_get_its_place)
+{
+    for (uint32_t member = 2; member <= LAST; member++) {
+        struct swim_node *node = new_node();
+        struct member_table *table = &node->core.table;
+        const struct member_record *slot = swim_node_record(node, member);
+        member_leave_swim(table, (uint32_t)(slot - table->records));
+        member_free_if_unknown(table, (uint32_t)(slot - table->records));
+        swim_node_receive_alive(node, LAST + 1, 1);
+        assert_ptr_equal(swim_node_record(node, LAST + 1), slot);
+        tick(node);
+        assert_ring(node, LAST + 1);
+        swim_node_free(node);
+    }
+}
+
 TEST(new_tags_and_suspicions_do_not_sort_the_ring_again)
 {
     struct swim_node *node = new_node();
