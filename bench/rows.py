@@ -67,7 +67,7 @@ class Scale:
     form_ours: int = 500
     form_ours_runs: int = 7
     form_reference: int = 200
-    thousands: tuple = ((1_000, 25),)  # agents, and the seconds that they may take
+    thousands: tuple = ((1_000, 75),)  # agents, and the seconds that they may take
     thousand_runs: int = 3
     form_cutoff: float = 300   # only so that a cluster that never converges ends
     starts: int = 10
